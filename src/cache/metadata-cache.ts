@@ -4,7 +4,7 @@ import { hasCode, type LarderError } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { upTo } from '../common/remember.ts';
 import { lostMs, withinResponsive } from '../common/responsive-time.ts';
-import type { Documents } from '../storage/documents.ts';
+import type { Documents } from '../storage/metadata-store.ts';
 import { CHECK_EVERY_MS, DeadlineError, type HostState, isOutage, type Trouble } from './host-state.ts';
 import type { Validity } from './validity.ts';
 

@@ -4,7 +4,7 @@ import type { Logger } from '../common/logger.ts';
 import { codeOf, type Metrics } from '../common/metrics.ts';
 import { remember, upTo } from '../common/remember.ts';
 import { DAY_MS } from '../common/timing.ts';
-import type { Documents } from '../storage/documents.ts';
+import type { Documents } from '../storage/metadata-store.ts';
 import type { Mirrored } from './mirrored.ts';
 import { type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 

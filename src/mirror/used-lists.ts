@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { KIND_NAMES } from '../address/pattern.ts';
 import type { Background } from '../common/background.ts';
 import { DAY_MS } from '../common/timing.ts';
-import type { Documents } from '../storage/documents.ts';
+import type { Documents } from '../storage/metadata-store.ts';
 
 /** How long an unused list is remembered. This covers holidays, during which `warm.follow` should go on. */
 const KEEP_MS = 30 * DAY_MS;

@@ -3,10 +3,10 @@
 import * as z from 'zod';
 import { type ItemProgress, itemProgressSchema, type Job } from '../jobs/jobs.ts';
 import { providerLayout } from '../kinds/providers/layout.ts';
-import type { Gap, Gaps } from '../needs/gaps.ts';
 import { type Infer, time } from '../schemas.ts';
 import { isInLayout } from '../storage/layout.ts';
 import type { Problem } from '../terraform/input.ts';
+import type { Gap, Gaps } from '../warm/gaps.ts';
 
 const optionalText = z.string().optional();
 const diagnostic = z.object({ file: z.string(), at: optionalText, severity: z.literal('error'), message: z.string() });

@@ -1,9 +1,9 @@
 import * as z from 'zod';
 import { type Input, parse, type Route, route } from '../http/route.ts';
 import type { Job, Jobs } from '../jobs/jobs.ts';
-import type { Gaps } from '../needs/gaps.ts';
-import type { CompletedLockFile } from '../needs/lock-hashes.ts';
 import { isTree } from '../terraform/syntax/yaml.ts';
+import type { Gaps } from '../warm/gaps.ts';
+import type { CompletedLockFile } from '../warm/lock-hashes.ts';
 import {
   describeGaps,
   describeJob,

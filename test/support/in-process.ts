@@ -7,7 +7,7 @@ import os from 'node:os';
 import { join } from 'node:path';
 import { Writable } from 'node:stream';
 import { vi } from 'vitest';
-import type { App } from '../../src/app.ts';
+import type { App } from '../../src/app/app.ts';
 import { createProgram, runProgram } from '../../src/cli/program.ts';
 import { prepareServer } from '../../src/cli/server/run-server.ts';
 import { Turns } from '../../src/common/async.ts';

@@ -5,7 +5,7 @@ import { MetadataCache } from '../../src/cache/metadata-cache.ts';
 import { createLogger } from '../../src/common/logger.ts';
 import { Metrics } from '../../src/common/metrics.ts';
 import { TIMING } from '../../src/common/timing.ts';
-import { inMemory } from '../../src/storage/documents.ts';
+import { inMemory } from '../../src/storage/metadata-store.ts';
 import { UpstreamClient } from '../../src/upstream/http-client.ts';
 import { Network } from '../../src/upstream/network/network.ts';
 

@@ -4,8 +4,8 @@ import { expect, test } from 'vitest';
 
 /** Each part may import from those before it. */
 const PARTS = `installation common address schemas paging terraform settings
-  connect storage cache upstream policy activity jobs mirror http transfer kinds protocols inventory needs doctor admin ui upgrade
-  worker workers parts app cli main`.split(/\s+/);
+  connect storage cache upstream policy activity jobs mirror http transfer kinds routes inventory warm doctor admin ui upgrade
+  worker workers app cli main`.split(/\s+/);
 
 const source = resolve(import.meta.dirname, '../../src');
 const files = readdirSync(source, { recursive: true, encoding: 'utf8' }).filter((name) => /\.tsx?$/.test(name));
@@ -52,10 +52,8 @@ test('no file imports itself through others', () => {
   expect(circles).toEqual([]);
 });
 
-test('only parts/ needs upgrade/', () => {
-  expect(listImports((from, to) => partOf(to) === 'upgrade' && !['upgrade', 'parts'].includes(partOf(from)))).toEqual(
-    [],
-  );
+test('only app/ needs upgrade/', () => {
+  expect(listImports((from, to) => partOf(to) === 'upgrade' && !['upgrade', 'app'].includes(partOf(from)))).toEqual([]);
 });
 
 test('only cli/output/print.ts writes to a terminal, so that all text of strangers is escaped', () => {

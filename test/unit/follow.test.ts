@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { LarderError } from '../../src/common/errors.ts';
-import { Follower } from '../../src/needs/follow.ts';
-import { inMemory } from '../../src/storage/documents.ts';
+import { inMemory } from '../../src/storage/metadata-store.ts';
+import { Follower } from '../../src/warm/follow.ts';
 import { pass, useFakeClock } from './clock.ts';
 
 useFakeClock();

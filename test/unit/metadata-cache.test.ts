@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { Validity } from '../../src/cache/validity.ts';
 import { type ErrorCode, LarderError } from '../../src/common/errors.ts';
-import { inMemory } from '../../src/storage/documents.ts';
+import { inMemory } from '../../src/storage/metadata-store.ts';
 import { createMetadataCache } from '../support/parts.ts';
 import { pass, sleep, timed, useFakeClock } from './clock.ts';
 

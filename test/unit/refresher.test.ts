@@ -4,7 +4,7 @@ import { Metrics } from '../../src/common/metrics.ts';
 import { DAY_MS } from '../../src/common/timing.ts';
 import { Refresher } from '../../src/mirror/refresher.ts';
 import { UsedLists } from '../../src/mirror/used-lists.ts';
-import { inMemory } from '../../src/storage/documents.ts';
+import { inMemory } from '../../src/storage/metadata-store.ts';
 import { pass, sleep, useFakeClock } from './clock.ts';
 
 useFakeClock();

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { LarderError } from '../../common/errors.ts';
 import { shellWord } from '../../common/text.ts';
-import type { Gaps } from '../../needs/gaps.ts';
+import type { Gaps } from '../../warm/gaps.ts';
 import {
   describeCoverage,
   describeUnchecked,

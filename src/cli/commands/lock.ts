@@ -1,8 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { text as readStream } from 'node:stream/consumers';
 import { LarderError } from '../../common/errors.ts';
-import type { CompletedLockFile, LockedProvider } from '../../needs/lock-hashes.ts';
 import type { Problem } from '../../terraform/input.ts';
+import type { CompletedLockFile, LockedProvider } from '../../warm/lock-hashes.ts';
 import { platformOption } from '../arguments/needs.ts';
 import { describeProblems, serverCommand } from '../command.ts';
 import { describeFileError } from '../output/file-errors.ts';

@@ -10,7 +10,7 @@ import { listOf } from '../../upstream/json.ts';
 import type { ListedVersion, VersionList } from '../../upstream/registry/version-list.ts';
 import type { Upstream } from '../../upstream/upstream.ts';
 import type { ProviderOrigin } from './origin.ts';
-import { type ArchiveRequest, digestsIn, verifyRelease } from './registry.ts';
+import { type ArchiveRequest, digestsIn, verifyRelease } from './registry-client.ts';
 import type { Release } from './release.ts';
 
 interface Site {

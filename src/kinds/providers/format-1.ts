@@ -7,7 +7,7 @@ import { type Archive, archiveName, type Program } from '../../address/archive.t
 import type { Version } from '../../address/version.ts';
 import { parseDisposable } from '../../common/json.ts';
 import { type Claim, claimSchema } from '../../transfer/format-1.ts';
-import { digestsIn } from './registry.ts';
+import { digestsIn } from './registry-client.ts';
 import { type Release, releaseSchema } from './release.ts';
 
 /** `VERSION.json` of a provider. */

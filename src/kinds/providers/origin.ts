@@ -5,7 +5,7 @@ import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
 import type { ListedVersion } from '../../upstream/registry/version-list.ts';
-import { type ArchiveRequest, ProviderRegistry, parseVersions, verifyRelease } from './registry.ts';
+import { type ArchiveRequest, ProviderRegistry, parseVersions, verifyRelease } from './registry-client.ts';
 import type { Release } from './release.ts';
 
 /** Where releases and their archives come from: a registry, or the publisher of a CLI. */

@@ -1,8 +1,8 @@
 import type { VNode } from 'preact';
 import { useRef, useState } from 'preact/hooks';
 import type { ItemProgress, Job } from '../../jobs/jobs.ts';
-import type { Gaps as Answer } from '../../needs/gaps.ts';
 import type { ConfigFile } from '../../terraform/input.ts';
+import type { Gaps as Answer } from '../../warm/gaps.ts';
 import { json, startJob } from '../api.ts';
 import { Action, Choice, Failure, Field, Problems, plural } from '../components/components.tsx';
 import { type Column, FilteredTable } from '../components/table.tsx';

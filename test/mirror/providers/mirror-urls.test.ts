@@ -1,6 +1,6 @@
 /** The URLs that people write into `network_mirror`, and the links that lead from there to the archives. */
 import { expect, test, vi } from 'vitest';
-import { AnswerCache } from '../../../src/http/answer-cache.ts';
+import { AnswerCache } from '../../../src/http/response-cache.ts';
 import { MIRROR_AT_ROOT } from '../../../src/kinds/providers/mirror-at-root.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import { startRegistry } from '../../support/registry.ts';

@@ -5,7 +5,7 @@ import { expect, inject, test } from 'vitest';
 import { loadConfig } from '../../../src/cli/server/load-config.ts';
 import { createKinds } from '../../../src/kinds/index.ts';
 import { Tickets } from '../../../src/policy/identity/tickets.ts';
-import { listProtocols } from '../../../src/protocols/protocols.ts';
+import { listProtocols } from '../../../src/routes/routes.ts';
 import { OWN_PATHS } from '../../../src/settings/clis.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { GitRepositories } from '../../support/git-host.ts';

@@ -3,7 +3,7 @@ import * as z from 'zod';
 import { isPlatform } from '../../../address/address.ts';
 import { canonicalVersion } from '../../../address/version.ts';
 import { MAX_ARTIFACT_BYTES } from '../../../cache/receive.ts';
-import { MAX_PLATFORMS } from '../registry.ts';
+import { MAX_PLATFORMS } from '../registry-client.ts';
 
 const archiveSchema = z.strictObject({
   platform: z.string().refine(isPlatform, 'write it like linux_amd64'),

@@ -14,7 +14,7 @@ import type { ListedVersion, VersionList } from '../../../upstream/registry/vers
 import type { Upstream } from '../../../upstream/upstream.ts';
 import { MirroredProvider } from '../mirrored-provider.ts';
 import type { ProviderOrigin } from '../origin.ts';
-import { verifyRelease } from '../registry.ts';
+import { verifyRelease } from '../registry-client.ts';
 import { type Release, releaseSchema } from '../release.ts';
 import { noteStoredPlatforms } from './stored-platforms.ts';
 

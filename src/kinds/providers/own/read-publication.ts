@@ -6,7 +6,7 @@ import { MAX_ARTIFACT_BYTES } from '../../../cache/receive.ts';
 import { explain, LarderError, ProblemList } from '../../../common/errors.ts';
 import { decodeText } from '../../../common/text.ts';
 import { hashFile } from '../../../storage/files.ts';
-import { digestsIn } from '../registry.ts';
+import { digestsIn } from '../registry-client.ts';
 import { checkZip } from './check-zip.ts';
 import { describeMissingZips } from './missing-zips.ts';
 import type { Publication } from './publication.ts';

@@ -1,15 +1,15 @@
 import type { Server } from 'node:http';
-import type { Environment } from './common/environment.ts';
-import type { Logger } from './common/logger.ts';
-import { createActivity } from './parts/activity.ts';
-import { type Base, createBase } from './parts/base.ts';
-import { createHttp } from './parts/http.ts';
-import { createIdentity } from './parts/identity.ts';
-import { createJobs, type JobParts } from './parts/jobs.ts';
-import { startKinds } from './parts/kinds.ts';
-import { createRules } from './parts/rules.ts';
-import { createStorage } from './parts/storage.ts';
-import type { Config } from './settings/schema.ts';
+import type { Environment } from '../common/environment.ts';
+import type { Logger } from '../common/logger.ts';
+import type { Config } from '../settings/schema.ts';
+import { createActivity } from './activity.ts';
+import { type Base, createBase } from './base.ts';
+import { createHttp } from './http.ts';
+import { createIdentity } from './identity.ts';
+import { createJobs, type JobParts } from './jobs.ts';
+import { startKinds } from './kinds.ts';
+import { createRules } from './rules.ts';
+import { createStorage } from './storage.ts';
 
 export interface App extends JobParts {
   readonly server: Server;

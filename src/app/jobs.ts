@@ -5,11 +5,11 @@ import { Jobs } from '../jobs/jobs.ts';
 import { ScheduleRuns } from '../jobs/schedule-runs.ts';
 import { Schedules } from '../jobs/schedules.ts';
 import { Refresher } from '../mirror/refresher.ts';
-import { Follower } from '../needs/follow.ts';
-import { recordNeeds } from '../needs/record-needs.ts';
-import { warm } from '../needs/warm.ts';
-import { WarmSlots } from '../needs/warm-slots.ts';
 import { type Client, createClient, OPERATOR } from '../policy/identity/client.ts';
+import { Follower } from '../warm/follow.ts';
+import { recordNeeds } from '../warm/record-needs.ts';
+import { warm } from '../warm/warm.ts';
+import { WarmSlots } from '../warm/warm-slots.ts';
 import type { IdentityParts } from './identity.ts';
 
 const DESCRIBE_EVERY_MS = 300_000;

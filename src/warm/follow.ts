@@ -9,7 +9,7 @@ import type { Mirrored } from '../mirror/mirrored.ts';
 import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import type { Offer } from '../mirror/offer.ts';
 import type { ListUse } from '../mirror/used-lists.ts';
-import type { Documents } from '../storage/documents.ts';
+import type { Documents } from '../storage/metadata-store.ts';
 import type { Needs } from '../terraform/needs.ts';
 
 const RETRY_AFTER_MS = 600_000;

@@ -1,7 +1,7 @@
 import { expect, vi } from 'vitest';
 import { Metrics } from '../../../src/common/metrics.ts';
-import { Documents } from '../../../src/storage/documents.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
+import { Documents } from '../../../src/storage/metadata-store.ts';
 import { silentLogger } from '../../support/parts.ts';
 import { openRedis, startRedis } from '../../support/redis.ts';
 import { atEnd, temporaryDirectory, testWith } from '../../support/resources.ts';
