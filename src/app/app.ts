@@ -49,7 +49,7 @@ async function createParts(base: Base): Promise<App> {
     await Promise.all(Object.values(parts.counts).map((counts) => counts.flush()));
     await Promise.all([parts.catalog.close(), ...parts.allKinds.map((kind) => kind.close?.())]);
     await parts.shared.usedLists.share();
-    await parts.documents.close();
+    await parts.metadataStore.close();
     await base.close();
     await parts.spareScratch.close();
   };

@@ -11,10 +11,10 @@ import { errorHandler } from '../http/errors.ts';
 import { health } from '../http/health.ts';
 import { login } from '../http/login.ts';
 import { logRequests } from '../http/request-log.ts';
-import { AnswerCache } from '../http/response-cache.ts';
+import { ResponseCache } from '../http/response-cache.ts';
 import { createServer } from '../http/server.ts';
-import { application } from '../http/web-ui.ts';
-import { protocols } from '../routes/routes.ts';
+import { webUi } from '../http/web-ui.ts';
+import { clientRoutes } from '../routes/routes.ts';
 import { upgradeRoutes } from '../upgrade/api.ts';
 import { addEarlierMetrics } from '../upgrade/metrics.ts';
 import { upgradePaths } from '../upgrade/paths.ts';
@@ -22,7 +22,7 @@ import type { JobParts } from './jobs.ts';
 
 interface HttpParts {
   readonly server: Server;
-  readonly responses: AnswerCache;
+  readonly responses: ResponseCache;
   /** Makes `/readyz` fail, and gives load balancers time to notice that. */
   readonly leave: () => Promise<void>;
   /** Stops listening, and waits for the requests under way. */
@@ -35,7 +35,7 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
   const { version, programDirectory } = parts.environment;
   addEarlierMetrics(metrics.registry);
   metrics.info.set({ version }, 1);
-  const responses = new AnswerCache(parts.clients, parts.policy, audit, metrics, background);
+  const responses = new ResponseCache(parts.clients, parts.policy, audit, metrics, background);
   const { router: healthRoutes, leave } = health(store, config, parts.isSealed, background, metrics);
   const adminRoutes = listAdminRoutes(parts);
   const discoverByName = (hostname: string) => shared.discover(parts.upstreams.get(hostname));
@@ -44,12 +44,12 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
   app.locals.doors = allKinds.flatMap(({ doors }) => doors);
   app.locals.transfers = parts.transfers;
   app.locals.audit = audit;
-  app.locals.answers = responses;
+  app.locals.responses = responses;
   app.use(upgradePaths, healthRoutes, doctorProbe(parts.files, access, parts.addresses));
   app.use('/admin', access.identify, admin(withOpenApi(upgradeRoutes(adminRoutes, parts.jobs), version)));
   if (parts.signIn) app.use('/login', login(parts.signIn, parts.issued, `${config.publicUrl}`));
-  app.use(protocols({ ...shared, kinds, mirrors, access, defaultRegistry: config.upstreams.default }));
-  app.use(application(config, version, programDirectory, access, discoverByName));
+  app.use(clientRoutes({ ...shared, kinds, mirrors, access, defaultRegistry: config.upstreams.default }));
+  app.use(webUi(config, version, programDirectory, access, discoverByName));
   app.use((req, _res) => {
     throw new LarderError('NOT_FOUND', `nothing is served at ${pathOf(req)}`, {
       hint: 'the network mirror serves /providers/HOSTNAME/NAMESPACE/TYPE/index.json; registries begin with /registry/HOSTNAME/v1/, git repositories with /git/HOSTNAME/, tools with /tools/github.com/',

@@ -26,7 +26,8 @@ export interface JobParts extends IdentityParts {
 
 /** Creates the parts that work without a waiting client. */
 export function createJobs(parts: IdentityParts): JobParts {
-  const { config, files, catalog, documents, kinds, mirrors, workers, isSealed, background, metrics, logger } = parts;
+  const { config, files, catalog, metadataStore, kinds, mirrors, workers, isSealed, background, metrics, logger } =
+    parts;
   const { usedLists, timing } = parts.shared;
   const slots = new WarmSlots(config, timing.idleDownloadMs);
   const jobs = new Jobs(
@@ -62,7 +63,7 @@ export function createJobs(parts: IdentityParts): JobParts {
     ...parts,
     usedLists,
     open,
-    follower: new Follower(config.warm.follow, { open, jobs, documents, logger }),
+    follower: new Follower(config.warm.follow, { open, jobs, metadataStore, logger }),
     freshMs: config.freshness.versions,
     requestsPerSecond: config.limits.refreshesPerSecond,
   });

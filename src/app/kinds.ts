@@ -58,8 +58,8 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
 }
 
 function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'> {
-  const { config, client, documents, createCache, catalog, workers } = parts;
-  const [metadata, unstored] = [createCache(documents), createCache()];
+  const { config, client, metadataStore, createCache, catalog, workers } = parts;
+  const [metadata, unstored] = [createCache(metadataStore), createCache()];
   for (const cache of [metadata, unstored]) catalog.on('purge', () => cache.forgetAbsent());
   const discovery = { metadata, unstored, freshMs: config.freshness.discovery };
   const firstSeen = new FirstSeenRecords(catalog, parts.store);
@@ -67,7 +67,7 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
   return {
     ...parts,
     freshness: config.freshness,
-    views: new Views(parts.isSealed, metadata, createCache(documents)),
+    views: new Views(parts.isSealed, metadata, createCache(metadataStore)),
     ownNamespaces: parts.rules.ownNamespaces,
     stateStore: parts.store,
     upstreamClient: client,
@@ -84,7 +84,7 @@ function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'
     requireRoom: (bytes) => parts.retention.selectEvicted(bytes),
     firstSeen,
     outages: new Outages(parts.timing, parts.logger),
-    usedLists: new UsedLists(documents),
+    usedLists: new UsedLists(metadataStore),
     hashZip: (descriptor) => workers.run('hashZip', descriptor),
     parsers: { run: (name, input, { signal }) => workers.run(name, input, { signal }) } as SharedParts['parsers'],
     backgroundParsers: workers,

@@ -9,7 +9,7 @@ import { PINS_FILE, Retention, removeOld } from '../inventory/retention.ts';
 import { KIND_CLASSES } from '../kinds/index.ts';
 import { Catalog } from '../storage/catalog.ts';
 import { DiskFiles } from '../storage/files.ts';
-import { Documents, inMemory } from '../storage/metadata-store.ts';
+import { inMemory, MetadataStore } from '../storage/metadata-store.ts';
 import { makeDirectory } from '../storage/owner.ts';
 import { ProvenFiles } from '../storage/proven-files.ts';
 import { SpareScratch } from '../storage/spare-scratch.ts';
@@ -24,9 +24,9 @@ const BUCKET_LISTING_MS = 600_000;
 const CLEAN_EVERY_MS = 3_600_000;
 
 export interface StorageParts extends Base {
-  readonly documents: Documents;
-  /** Creates a cache of upstreams' responses. It keeps them in this replica's memory, unless it gets `documents`. */
-  readonly createCache: (documents?: Documents) => MetadataCache;
+  readonly metadataStore: MetadataStore;
+  /** Creates a cache of upstreams' responses. It keeps them in this replica's memory, unless it gets `metadataStore`. */
+  readonly createCache: (metadataStore?: MetadataStore) => MetadataCache;
   readonly catalog: Catalog;
   /** Each kind adds its files when it is created. The kinds need the cache, and the cache's disk limit needs their files. */
   readonly inventory: { readonly catalog: Catalog; readonly kinds: StoredFiles[] };
@@ -48,7 +48,7 @@ export async function createStorage(base: Base): Promise<StorageParts> {
 
   const directory = new DiskFiles(join(config.data, 'metadata'), scratch);
   const metadataFiles = config.s3.bucket ? directory : new ProvenFiles(directory, () => store.prove());
-  const documents = new Documents(metadataFiles, redis, logger, metrics);
+  const metadataStore = new MetadataStore(metadataFiles, redis, logger, metrics);
   const { absent: absentMs, keep: keepMs } = config.freshness;
   const deadlineMs = upstreamDeadline(config);
   const patienceMs = Math.min(timing.slowMs, deadlineMs);
@@ -70,7 +70,18 @@ export async function createStorage(base: Base): Promise<StorageParts> {
   const maxDownloads = config.limits.downloads;
   const transfers = new BulkTransfers();
   const artifacts = new ArtifactCache({ ...base, catalog, spareScratch, add: retention.add, maxDownloads, transfers });
-  return { ...base, documents, createCache, catalog, inventory, pins, retention, spareScratch, transfers, artifacts };
+  return {
+    ...base,
+    metadataStore,
+    createCache,
+    catalog,
+    inventory,
+    pins,
+    retention,
+    spareScratch,
+    transfers,
+    artifacts,
+  };
 }
 
 /** A mirror whose data directory has `state/` also starts on a full disk, and serves what it has. */

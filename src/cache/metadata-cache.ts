@@ -4,7 +4,7 @@ import { hasCode, type LarderError } from '../common/errors.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { upTo } from '../common/remember.ts';
 import { lostMs, withinResponsive } from '../common/responsive-time.ts';
-import type { Documents } from '../storage/metadata-store.ts';
+import type { MetadataStore } from '../storage/metadata-store.ts';
 import { CHECK_EVERY_MS, DeadlineError, type HostState, isOutage, type Trouble } from './host-state.ts';
 import type { Validity } from './validity.ts';
 
@@ -107,7 +107,7 @@ export class MetadataCache {
   private readonly deletedUpstream: LRUCache<string, number>;
 
   constructor(
-    private readonly documents: Pick<Documents, 'get' | 'set'>,
+    private readonly metadataStore: Pick<MetadataStore, 'get' | 'set'>,
     readonly options: CacheOptions,
     private readonly metrics: Metrics,
     parent?: MetadataCache,
@@ -121,7 +121,7 @@ export class MetadataCache {
 
   /** Returns a cache that shares this one's values, but runs its own fetches and may have other options. */
   fork(changes: Partial<CacheOptions> = {}): MetadataCache {
-    return new MetadataCache(this.documents, { ...this.options, ...changes }, this.metrics, this);
+    return new MetadataCache(this.metadataStore, { ...this.options, ...changes }, this.metrics, this);
   }
 
   /**
@@ -142,7 +142,7 @@ export class MetadataCache {
 
   /** Caches a value that has been fetched. */
   put<T>(key: string, result: Fetched<T>): void {
-    void this.documents.set(key, result, this.options.keepMs); // clients need not wait for the disk
+    void this.metadataStore.set(key, result, this.options.keepMs); // clients need not wait for the disk
   }
 
   /** Forgets every cached "not found". */
@@ -152,12 +152,12 @@ export class MetadataCache {
 
   /** Returns a cached value, however old it is. Fetches nothing. */
   async findCached<T>(key: string): Promise<T | undefined> {
-    return (await this.documents.get<Fetched<T>>(key))?.value;
+    return (await this.metadataStore.get<Fetched<T>>(key))?.value;
   }
 
   /** Returns when any replica has last fetched a value, in milliseconds since the epoch; 0 if none is cached. */
   async findFetchedAt(key: string): Promise<number> {
-    return (await this.documents.get<Fetched<unknown>>(key, 0))?.fetchedAt ?? 0;
+    return (await this.metadataStore.get<Fetched<unknown>>(key, 0))?.fetchedAt ?? 0;
   }
 
   /**
@@ -167,7 +167,7 @@ export class MetadataCache {
    * @throws what `load` throws
    */
   async refresh<T>(key: string, load: Load<T>, needsConfirmation: (earlier: T, later: T) => boolean): Promise<void> {
-    const cached = await this.documents.get<Fetched<T>>(key);
+    const cached = await this.metadataStore.get<Fetched<T>>(key);
     const isUnconfirmed = (value: T): boolean =>
       !cached || cached.isUnconfirmed || needsConfirmation(cached.value, value);
     await this.startOrJoin(key, () => this.fetchAndCache(key, cached, load, isUnconfirmed)).result;
@@ -221,9 +221,9 @@ export class MetadataCache {
 
   /** Returns the cached value. If the copy in memory has expired, another replica may have cached a newer one. */
   private async readCached<T>(key: string, freshMs: number, options: ReadOptions<T>): Promise<Fetched<T> | undefined> {
-    const cached = await this.documents.get<Fetched<T>>(key);
+    const cached = await this.metadataStore.get<Fetched<T>>(key);
     if (!cached || freshMs === 0 || this.isFresh(cached, freshMs, options)) return cached;
-    return (await unlessLate(REREAD_MS, this.documents.get<Fetched<T>>(key, 0))) ?? cached;
+    return (await unlessLate(REREAD_MS, this.metadataStore.get<Fetched<T>>(key, 0))) ?? cached;
   }
 
   private isFresh<T>(

@@ -43,7 +43,7 @@ interface Entry {
  * bypasses the router: it identifies the client, checks the policy once per client, and sends the bytes. It reads the
  * store only to renew an expired directory listing.
  */
-export class AnswerCache {
+export class ResponseCache {
   /** By `keyOf`. The key of a response that is for one client only starts with the client's ID. */
   private readonly entries = new LRUCache<string, Entry>({
     maxSize: 32 * 1024 * 1024,
@@ -88,7 +88,7 @@ export class AnswerCache {
    * Sends a cached response, or else passes the request to `route`. Refusals always come from the router.
    * @param mayRenew false on the second pass, which checks the client, the policy and the entry again after a renewal
    */
-  answer(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
+  respond(req: IncomingMessage, res: ServerResponse, route: RequestListener, mayRenew = true): void {
     const { method, url = '', headers } = req;
     const client = method === 'GET' && !headers.range ? this.clients.recall(tokenIn(req)) : undefined;
     const key = keyOf(req, url);
@@ -113,7 +113,7 @@ export class AnswerCache {
     { validity }: Entry,
   ): Promise<void> {
     await unlessLate(RENEW_MS, validity.renew());
-    if (!req.socket.destroyed) this.answer(req, res, route, false);
+    if (!req.socket.destroyed) this.respond(req, res, route, false);
   }
 
   private send(req: IncomingMessage, res: ServerResponse, client: Client, entry: Entry): void {

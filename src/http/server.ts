@@ -49,7 +49,7 @@ export async function createServer(
     underWay += 1;
     res.on('close', onClose);
     if (!server.listening) res.shouldKeepAlive = false; // the client's next request is for another replica
-    app.locals.answers.answer(req, res, route);
+    app.locals.responses.respond(req, res, route);
   };
   const route: RequestListener = (req, res) => {
     metrics.countRequest(req, res, findDoor(app.locals.doors, req.url ?? '').label);

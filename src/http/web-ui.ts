@@ -31,7 +31,7 @@ const DISCOVERY_PATIENCE_MS = 1_500;
 const RENOVATE_PRESETS = { terraform: 'terraform', tofu: 'tofu', opentofu: 'tofu' } as const;
 
 /** Serves the web UI, and the public files that are needed to connect a client. */
-export function application(
+export function webUi(
   config: Config,
   version: string,
   programDirectory: string,

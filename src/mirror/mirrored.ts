@@ -59,9 +59,9 @@ export abstract class Mirrored<
   O extends Origin = Origin,
   P extends VersionParts = VersionParts,
 > {
-  /** Tells `AnswerCache` how long it may reuse a response that was built from this object's results. */
+  /** Tells `ResponseCache` how long it may reuse a response that was built from this object's results. */
   readonly validity = new Validity();
-  /** Set by `offer`. `AnswerCache` calls it to count the requests that it serves with the cached response. */
+  /** Set by `offer`. `ResponseCache` calls it to count the requests that it serves with the cached response. */
   countUses: ((count: number) => void) | undefined;
   /**
    * When the request began, by `performance.now()`. All waits of this object share one deadline that counts from here,

@@ -4,7 +4,7 @@ import type { Logger } from '../common/logger.ts';
 import { codeOf, type Metrics } from '../common/metrics.ts';
 import { remember, upTo } from '../common/remember.ts';
 import { DAY_MS } from '../common/timing.ts';
-import type { Documents } from '../storage/metadata-store.ts';
+import type { MetadataStore } from '../storage/metadata-store.ts';
 import type { Mirrored } from './mirrored.ts';
 import { type ListUse, mostUsedFirst, type UsedLists } from './used-lists.ts';
 
@@ -26,7 +26,7 @@ interface Turn {
 
 interface RefresherOptions {
   readonly usedLists: UsedLists;
-  readonly documents: Pick<Documents, 'get' | 'set'>;
+  readonly metadataStore: Pick<MetadataStore, 'get' | 'set'>;
   /** @throws a refusal of the policy */
   readonly open: (use: ListUse) => Pick<Mirrored, 'findListedAt' | 'refreshList' | 'listHost'>;
   /** Implements `warm.follow`. It is notified when a list has been fetched. */
@@ -66,7 +66,7 @@ export class Refresher {
   }
 
   private async runFor(hostname: string, uses: readonly ListUse[]): Promise<void> {
-    const { documents, requestsPerSecond } = this.options;
+    const { metadataStore, requestsPerSecond } = this.options;
     const gapMs = 1_000 / requestsPerSecond;
     if (isInFuture(this.nextTurnAt.get(hostname), gapMs)) return;
     const { periodMs } = this;
@@ -78,7 +78,7 @@ export class Refresher {
     if (due.length === 0) return;
 
     const key = `refresh ${hostname}`;
-    const turn = await documents.get<Turn>(key, 0);
+    const turn = await metadataStore.get<Turn>(key, 0);
     const now = Date.now();
     const turnAt = turn && turn.nextAt <= now + gapMs ? turn.nextAt : now;
     const isRecent = now - turnAt < Math.min(renewAfterMs, 2_000);
@@ -93,7 +93,7 @@ export class Refresher {
     }
     this.nextTurnAt.set(hostname, nextAt);
     if (chosen.length === 0) return;
-    void documents.set(key, { nextAt, addresses: chosen.map(({ address }) => address) } satisfies Turn, DAY_MS);
+    void metadataStore.set(key, { nextAt, addresses: chosen.map(({ address }) => address) } satisfies Turn, DAY_MS);
     for (const use of chosen) {
       this.dueAt.set(use.address, now + renewAfterMs);
       void this.refresh(use);

@@ -2,7 +2,7 @@ import * as z from 'zod';
 import { KIND_NAMES } from '../address/pattern.ts';
 import type { Background } from '../common/background.ts';
 import { DAY_MS } from '../common/timing.ts';
-import type { Documents } from '../storage/metadata-store.ts';
+import type { MetadataStore } from '../storage/metadata-store.ts';
 
 /** How long an unused list is remembered. This covers holidays, during which `warm.follow` should go on. */
 const KEEP_MS = 30 * DAY_MS;
@@ -26,7 +26,7 @@ export class UsedLists {
   private readonly uses = new Map<string, ListUse>();
   private readonly unshared = new Map<string, ListUse>();
 
-  constructor(private readonly documents: Pick<Documents, 'get' | 'set'>) {}
+  constructor(private readonly metadataStore: Pick<MetadataStore, 'get' | 'set'>) {}
 
   start(background: Background): void {
     background.every('sharing which lists are used', SHARE_EVERY_MS, () => this.share(), 0);
@@ -47,7 +47,7 @@ export class UsedLists {
    * some counts are lost.
    */
   async share(): Promise<void> {
-    const { data: shared = [] } = z.array(useSchema).safeParse(await this.documents.get(KEY, 0));
+    const { data: shared = [] } = z.array(useSchema).safeParse(await this.metadataStore.get(KEY, 0));
     const merged = new Map(shared.map((use) => [use.address, use]));
     for (const use of this.unshared.values()) addUse(merged, use);
     const kept = [...merged.values()].filter(({ lastAt }) => Date.now() - lastAt < KEEP_MS).sort(mostUsedFirst);
@@ -56,7 +56,7 @@ export class UsedLists {
     this.unshared.clear();
     this.uses.clear();
     for (const use of kept) this.uses.set(use.address, use);
-    if (hasChanged) await this.documents.set(KEY, kept, KEEP_MS);
+    if (hasChanged) await this.metadataStore.set(KEY, kept, KEEP_MS);
   }
 }
 

@@ -28,7 +28,7 @@ export function listProtocols(parts: ProtocolParts): Record<string, Router> {
 }
 
 /** Serves all protocols: behind download links, at their own paths, and the network mirror and one registry at the root. */
-export function protocols(parts: ProtocolParts): Router {
+export function clientRoutes(parts: ProtocolParts): Router {
   const { access, upstreams, ownNamespaces, defaultRegistry } = parts;
   const all = Router();
   if (ownNamespaces.hostname) all.use(routeOwnNames(ownNamespaces));

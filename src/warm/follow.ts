@@ -9,7 +9,7 @@ import type { Mirrored } from '../mirror/mirrored.ts';
 import { type News, selectSuccessors } from '../mirror/new-versions.ts';
 import type { Offer } from '../mirror/offer.ts';
 import type { ListUse } from '../mirror/used-lists.ts';
-import type { Documents } from '../storage/metadata-store.ts';
+import type { MetadataStore } from '../storage/metadata-store.ts';
 import type { Needs } from '../terraform/needs.ts';
 
 const RETRY_AFTER_MS = 600_000;
@@ -32,7 +32,7 @@ type Attempts = Record<Version, Attempt>;
 interface FollowerOptions {
   readonly open: (use: ListUse) => Pick<Mirrored, 'versions'>;
   readonly jobs: Pick<Jobs, 'start' | 'get' | 'retry'>;
-  readonly documents: Pick<Documents, 'get' | 'set'>;
+  readonly metadataStore: Pick<MetadataStore, 'get' | 'set'>;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
 
@@ -63,14 +63,14 @@ export class Follower {
   }
 
   private async look(use: ListUse): Promise<void> {
-    const { open, documents } = this.options;
+    const { open, metadataStore } = this.options;
     const { value, stale } = await open(use).versions();
     if (stale) return;
     const key = `follow ${use.address}`;
-    const attempts = { ...(await documents.get<Attempts>(key, 0)) };
+    const attempts = { ...(await metadataStore.get<Attempts>(key, 0)) };
     const note = (version: Version, attempt: Attempt): Promise<void> => {
       attempts[version] = attempt;
-      return documents.set(key, { ...attempts }, KEEP_MS);
+      return metadataStore.set(key, { ...attempts }, KEEP_MS);
     };
     for (const [version, attempt] of Object.entries(attempts)) {
       const isOffered = value.versions.some((listed) => listed.version === version);

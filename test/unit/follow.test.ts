@@ -23,7 +23,7 @@ async function startFollowing() {
   };
   const open = () => ({ versions: async () => ({ value: world.list }) });
   const logger = { info: vi.fn(), warn: expect.unreachable };
-  const follower = new Follower([address], { open, jobs, documents: inMemory(), logger } as never);
+  const follower = new Follower([address], { open, jobs, metadataStore: inMemory(), logger } as never);
   const lookAfter = async (minutes: number) => {
     await pass(minutes * 60_000);
     follower.follow({ kind: 'provider', address, count: 1, lastAt: Date.now() });
@@ -78,7 +78,7 @@ test('the new release of a tool is fetched, and not a later one that GitHub mark
   });
   const jobs = { start: vi.fn(async () => 'job') };
   const logger = { info: vi.fn(), warn: expect.unreachable };
-  const follower = new Follower([tool], { open, jobs, documents: inMemory(), logger } as never);
+  const follower = new Follower([tool], { open, jobs, metadataStore: inMemory(), logger } as never);
   follower.follow({ kind: 'tool', address: tool, count: 1, lastAt: Date.now() });
   await pass(0);
   expect(jobs.start.mock.calls).toEqual([['warm', { tools: [`${tool} 1.1.0`], platforms }]]);
@@ -92,7 +92,7 @@ test('of a CLI, only the editions that are stored are followed', async () => {
   const start = vi.fn(async () => 'job');
   const open = () => ({ versions: async () => ({ value: list }) });
   const logger = { info: vi.fn(), warn: expect.unreachable };
-  const follower = new Follower([vault], { open, jobs: { start }, documents: inMemory(), logger } as never);
+  const follower = new Follower([vault], { open, jobs: { start }, metadataStore: inMemory(), logger } as never);
   follower.follow({ kind: 'provider', address: vault, count: 1, lastAt: Date.now() });
   await pass(0);
   expect(start.mock.calls.flatMap(([, { providers }]) => providers)).toEqual([`${vault} 1.1.0`, `${vault} 1.1.0+ent`]);

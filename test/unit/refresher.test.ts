@@ -14,7 +14,7 @@ const addressOf = (index: number, host = 'a.test') => `${host}/acme/p${index}`;
 
 /** Two replicas that share their documents. Lists have just been fetched, and one with a lower number is used more. */
 async function startReplicas(lists: string[], { requestsPerSecond = 1, followed = '', isSealed = () => false } = {}) {
-  const documents = inMemory();
+  const metadataStore = inMemory();
   const listedAt = new Map(lists.map((address) => [address, Date.now()]));
   const asked: string[] = [];
   const expired = new Set<string>();
@@ -29,13 +29,13 @@ async function startReplicas(lists: string[], { requestsPerSecond = 1, followed 
       listedAt.set(address, Date.now());
     },
   });
-  const replicas = [new UsedLists(documents), new UsedLists(documents)];
+  const replicas = [new UsedLists(metadataStore), new UsedLists(metadataStore)];
   for (const [index, address] of lists.entries()) replicas[index % 2]?.note('provider', address, lists.length - index);
   for (const usedLists of [...replicas, ...replicas]) await usedLists.share();
   for (const usedLists of replicas) {
     const follower = { wants: (address: string) => address === followed, follow };
     const options = { freshMs: FRESH_MS, requestsPerSecond, isSealed, logger: { debug: vi.fn() } };
-    const refresher = new Refresher({ usedLists, documents, open, follower, metrics: new Metrics(), ...options });
+    const refresher = new Refresher({ usedLists, metadataStore, open, follower, metrics: new Metrics(), ...options });
     refresher.start(new Background(console));
     await pass(70);
   }

@@ -5,7 +5,7 @@ import type { Incoming } from '../../cache/artifact.ts';
 import type { Origin } from '../../mirror/origin.ts';
 import { RegistryOrigin, type RegistryParts } from '../../mirror/registry-origin.ts';
 import type { ListedVersion } from '../../upstream/registry/version-list.ts';
-import { type ArchiveRequest, ProviderRegistry, parseVersions, verifyRelease } from './registry-client.ts';
+import { type ArchiveRequest, ProviderRegistryClient, parseVersions, verifyRelease } from './registry-client.ts';
 import type { Release } from './release.ts';
 
 /** Where releases and their archives come from: a registry, or the publisher of a CLI. */
@@ -45,7 +45,13 @@ export class ProviderAtRegistry extends RegistryOrigin<Provider, RegistryParts> 
     return this.ask((base) => this.registry(base).archiveSize(listed, platform));
   }
 
-  private registry(base: string): ProviderRegistry {
-    return new ProviderRegistry(this.parts.upstreamClient, this.upstream, base, this.parts.registryHosts, this.address);
+  private registry(base: string): ProviderRegistryClient {
+    return new ProviderRegistryClient(
+      this.parts.upstreamClient,
+      this.upstream,
+      base,
+      this.parts.registryHosts,
+      this.address,
+    );
   }
 }

@@ -24,7 +24,7 @@ export interface ArchiveRequest {
  * The provider registry protocol, as a client of one registry, for one provider.
  * @see https://opentofu.org/docs/internals/provider-registry-protocol/
  */
-export class ProviderRegistry {
+export class ProviderRegistryClient {
   /** @param base the URL of the registry's service `providers.v1` */
   constructor(
     private readonly client: UpstreamClient,

@@ -1,7 +1,7 @@
 import { expect, vi } from 'vitest';
 import { Metrics } from '../../../src/common/metrics.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
-import { Documents } from '../../../src/storage/metadata-store.ts';
+import { MetadataStore } from '../../../src/storage/metadata-store.ts';
 import { silentLogger } from '../../support/parts.ts';
 import { openRedis, startRedis } from '../../support/redis.ts';
 import { atEnd, temporaryDirectory, testWith } from '../../support/resources.ts';
@@ -14,7 +14,7 @@ test('replicas see new documents of each other, and old ones do not come back fr
   const start = async () => {
     const redis = await openRedis({ url: server.url });
     const directory = temporaryDirectory();
-    const documents = new Documents(new DiskFiles(directory, directory), redis, logger, new Metrics());
+    const documents = new MetadataStore(new DiskFiles(directory, directory), redis, logger, new Metrics());
     atEnd(() => documents.close());
     await vi.waitFor(() => redis.client.ping(), 15_000);
     return { documents, redis };

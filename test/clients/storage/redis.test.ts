@@ -7,7 +7,7 @@ import { createServer } from 'node:tls';
 import { expect, inject, vi } from 'vitest';
 import { Metrics } from '../../../src/common/metrics.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
-import { Documents } from '../../../src/storage/metadata-store.ts';
+import { MetadataStore } from '../../../src/storage/metadata-store.ts';
 import { silentLogger } from '../../support/parts.ts';
 import { openRedis, startRedis, startSentinel } from '../../support/redis.ts';
 import { atEnd, freePort, temporaryDirectory, testWith } from '../../support/resources.ts';
@@ -138,7 +138,7 @@ test.for([
   const address = await startAddress(old);
   const redis = await openRedis({ url: address.url });
   const directory = temporaryDirectory();
-  const documents = new Documents(new DiskFiles(directory, directory), redis, silentLogger(), new Metrics());
+  const documents = new MetadataStore(new DiskFiles(directory, directory), redis, silentLogger(), new Metrics());
   const write = async (): Promise<string> => {
     if (what === 'document') await documents.set('key', 'value', 60_000);
     else atEnd((await redis.lease('name')) ?? (() => {}));

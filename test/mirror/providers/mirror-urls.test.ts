@@ -1,6 +1,6 @@
 /** The URLs that people write into `network_mirror`, and the links that lead from there to the archives. */
 import { expect, test, vi } from 'vitest';
-import { AnswerCache } from '../../../src/http/response-cache.ts';
+import { ResponseCache } from '../../../src/http/response-cache.ts';
 import { MIRROR_AT_ROOT } from '../../../src/kinds/providers/mirror-at-root.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import { startRegistry } from '../../support/registry.ts';
@@ -16,7 +16,7 @@ const closed = await startInProcess({ registry, config: { access: { anonymous: '
 const BASES = ['/providers/', '/'];
 
 test('requests at the root count as those of the network mirror, and their responses are cached', async () => {
-  const keep = vi.spyOn(AnswerCache.prototype, 'keep');
+  const keep = vi.spyOn(ResponseCache.prototype, 'keep');
   atEnd(() => keep.mockRestore());
   const isRouted = async (): Promise<boolean> => {
     keep.mockClear();
