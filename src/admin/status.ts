@@ -19,7 +19,7 @@ const resumedSchema = z.object({ ended: z.array(z.object({ host: z.string(), mes
 export type Resumed = Infer<typeof resumedSchema>;
 
 export function statusRoutes(parts: AdminParts): Route[] {
-  const { allKinds, inventory, counts, background, artifacts, issued, mirrors, client } = parts;
+  const { allKinds, inventory, counts, background, artifacts, issued, mirrors, upstreamClient } = parts;
   const { blocks } = parts.policy;
   const listWarnings = async (): Promise<string[]> => [
     ...parts.overload.listWarnings(),
@@ -80,13 +80,13 @@ export function statusRoutes(parts: AdminParts): Route[] {
       isChange: true,
       body: z.strictObject({ hosts: hosts.default([]) }).prefault({}),
       answer: resumedSchema,
-      handle: async ({ body }) => ({ ended: await client.health.endPauses(body.hosts) }),
+      handle: async ({ body }) => ({ ended: await upstreamClient.health.endPauses(body.hosts) }),
     }),
   ];
 }
 
-async function listFailedSchedules({ store, scheduleRuns }: AdminParts): Promise<string[]> {
-  if (store.failure) return []; // the status already warns about the store
+async function listFailedSchedules({ stateStore, scheduleRuns }: AdminParts): Promise<string[]> {
+  if (stateStore.failure) return []; // the status already warns about the store
   return scheduleRuns.listFailures().catch((error) => [`the results of schedules are not known: ${explain(error)}`]);
 }
 

@@ -81,14 +81,14 @@ export async function createBase(config: Config, logger: Logger, environment: En
       )
     : undefined;
   const witness = witnessOf(config, variables, logger);
-  const store = new StateStore(unproven, witness, logger, metrics, config.storeId ?? undefined);
+  const stateStore = new StateStore(unproven, witness, logger, metrics, config.storeId ?? undefined);
   // A bucket charges for each request, so there the proof of the last poll counts.
-  const files = new ProvenFiles(unproven, s3.bucket ? () => store.requireLastProof() : () => store.prove());
-  for (const file of listStateFiles(config)) store.follow(file);
-  const seal = new Seal(store.follow(SEAL_FILE), config.sealed);
+  const files = new ProvenFiles(unproven, s3.bucket ? () => stateStore.requireLastProof() : () => stateStore.prove());
+  for (const file of listStateFiles(config)) stateStore.follow(file);
+  const seal = new Seal(stateStore.follow(SEAL_FILE), config.sealed);
   const { isSealed } = seal;
 
-  const client = new UpstreamClient({
+  const upstreamClient = new UpstreamClient({
     userAgent: `Larder/${version}`,
     timeoutMs: upstreamDeadline(config),
     documentMs: timing.documentMs,
@@ -125,18 +125,18 @@ export async function createBase(config: Config, logger: Logger, environment: En
     requireData: async () => (s3.bucket ? undefined : files.requireStore()),
     files,
     redis,
-    store,
+    stateStore,
     seal,
     isSealed,
-    client,
+    upstreamClient,
     workers,
     cliCredentials,
     upstreams,
-    signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, client, logger),
+    signIn: access.login && new SignIn(access.login, `${config.publicUrl}/login/callback`, upstreamClient, logger),
     readCertificate: async () => (tls.mode === 'files' ? (await readCertificate(tls)).cert : undefined),
     async close() {
       await background.close();
-      await client.close();
+      await upstreamClient.close();
       network.via.close();
       await workers.close();
       redis?.close();

@@ -31,12 +31,12 @@ interface HttpParts {
 
 /** Creates the server, with its routes in the order in which a request meets them. */
 export async function createHttp(parts: JobParts): Promise<HttpParts> {
-  const { config, store, background, metrics, shared, kinds, allKinds, mirrors, access, audit, counts } = parts;
+  const { config, stateStore, background, metrics, shared, kinds, allKinds, mirrors, access, audit, counts } = parts;
   const { version, programDirectory } = parts.environment;
   addEarlierMetrics(metrics.registry);
   metrics.info.set({ version }, 1);
   const responses = new ResponseCache(parts.clients, parts.policy, audit, metrics, background);
-  const { router: healthRoutes, leave } = health(store, config, parts.isSealed, background, metrics);
+  const { router: healthRoutes, leave } = health(stateStore, config, parts.isSealed, background, metrics);
   const adminRoutes = listAdminRoutes(parts);
   const discoverByName = (hostname: string) => shared.discover(parts.upstreams.get(hostname));
 
@@ -56,7 +56,7 @@ export async function createHttp(parts: JobParts): Promise<HttpParts> {
     });
   });
   app.use(errorHandler(parts.logger, counts.failures));
-  const { server, close } = await createServer(config, store, parts.local, background, metrics, app);
+  const { server, close } = await createServer(config, stateStore, parts.local, background, metrics, app);
   logRequests(server, parts.logger, parts.addresses);
   return { server, close, responses, leave };
 }

@@ -17,14 +17,14 @@ export interface IdentityParts extends KindParts {
 
 /** Creates the parts that find out who has sent a request. */
 export async function createIdentity(parts: KindParts): Promise<IdentityParts> {
-  const { config, store, client, counts, background, metrics, logger } = parts;
-  const adminToken = await addAdminToken(config.access, store);
-  const issued = new IssuedTokens(store, (id) => counts.tokenUses.add([id]));
+  const { config, stateStore, upstreamClient, counts, background, metrics, logger } = parts;
+  const adminToken = await addAdminToken(config.access, stateStore);
+  const issued = new IssuedTokens(stateStore, (id) => counts.tokenUses.add([id]));
   metrics.addExpiringTokens(async () => (await issued.listExpiring())?.length);
-  const issuers = new Issuers(config.access.issuers, client, store, logger);
+  const issuers = new Issuers(config.access.issuers, upstreamClient, stateStore, logger);
   const clients = new Clients(config.access, issued, issuers);
   await Promise.all([issuers.start(background), clients.start(background)]);
-  const tickets = new Tickets(config.access.links.lifetime, clients, store);
+  const tickets = new Tickets(config.access.links.lifetime, clients, stateStore);
   await tickets.start();
   return { ...parts, adminToken, issued, issuers, clients, tickets, access: new Access(config, clients, tickets) };
 }

@@ -53,7 +53,7 @@ export function createJobs(parts: IdentityParts): JobParts {
   const scheduleRuns: ScheduleRuns = new ScheduleRuns(config.warm.schedules, files, jobs);
   const schedules = new Schedules(files, jobs, isSealed, logger, scheduleRuns);
   metrics.addFailedSchedules(async () => {
-    if (parts.store.failure) return undefined;
+    if (parts.stateStore.failure) return undefined;
     const failures = await unlessLate(SCRAPE_WAIT_MS, scheduleRuns.listFailures()).catch(() => undefined);
     return failures?.length;
   });

@@ -29,7 +29,7 @@ export interface KindParts extends RuleParts {
 /** Creates the kinds of content, and the parts that search and describe what they have stored. */
 export async function startKinds(parts: RuleParts): Promise<KindParts> {
   const { config, background, workers, isSealed, policy, inventory, pins } = parts;
-  parts.client.health.start(background, parts.logger);
+  parts.upstreamClient.health.start(background, parts.logger);
   await parts.cliCredentials?.read();
   const unconfirmed = createSharedParts(parts);
   const registries = Object.keys(config.upstreams.hosts).map((host) => parts.upstreams.get(host));
@@ -58,24 +58,22 @@ export async function startKinds(parts: RuleParts): Promise<KindParts> {
 }
 
 function createSharedParts(parts: RuleParts): Omit<SharedParts, 'confirmPackage'> {
-  const { config, client, metadataStore, createCache, catalog, workers } = parts;
+  const { config, upstreamClient, metadataStore, createCache, catalog, workers } = parts;
   const [metadata, unstored] = [createCache(metadataStore), createCache()];
   for (const cache of [metadata, unstored]) catalog.on('purge', () => cache.forgetAbsent());
   const discovery = { metadata, unstored, freshMs: config.freshness.discovery };
-  const firstSeen = new FirstSeenRecords(catalog, parts.store);
+  const firstSeen = new FirstSeenRecords(catalog, parts.stateStore);
   if (hasCooldowns(config)) firstSeen.start(parts.background);
   return {
     ...parts,
     freshness: config.freshness,
     views: new Views(parts.isSealed, metadata, createCache(metadataStore)),
     ownNamespaces: parts.rules.ownNamespaces,
-    stateStore: parts.store,
-    upstreamClient: client,
-    health: client.health,
-    secrets: client.network.secrets,
+    health: upstreamClient.health,
+    secrets: upstreamClient.network.secrets,
     registryHosts: new RegistryHosts(),
     discover: async (upstream, needed) => {
-      const services = await discoverCached(client, upstream, discovery, needed);
+      const services = await discoverCached(upstreamClient, upstream, discovery, needed);
       parts.outerBlocks.noteServices(upstream.hostname, services);
       return services;
     },

@@ -20,16 +20,16 @@ export interface RuleParts extends ActivityParts {
 
 /** Creates the parts that decide which versions a client may have. */
 export async function createRules(parts: ActivityParts): Promise<RuleParts> {
-  const { config, store, audit, logger } = parts;
-  const blocks = store.follow(BLOCKS_FILE);
-  const inheritedBlocks = store.follow(INHERITED_BLOCKS_FILE);
-  const namespaceHistory = store.follow(NAMESPACE_HISTORY_FILE);
+  const { config, stateStore, audit, logger } = parts;
+  const blocks = stateStore.follow(BLOCKS_FILE);
+  const inheritedBlocks = stateStore.follow(INHERITED_BLOCKS_FILE);
+  const namespaceHistory = stateStore.follow(NAMESPACE_HISTORY_FILE);
   // Nothing can be served without these four. Without other state, only the requests that need it are refused.
-  for (const state of [store.follow(SEAL_FILE), blocks, inheritedBlocks, namespaceHistory])
+  for (const state of [stateStore.follow(SEAL_FILE), blocks, inheritedBlocks, namespaceHistory])
     if (!state.isKnown) await state.read();
   const rules = readRules(config, namespaceHistory);
-  const allowances = new Allowances(rules, store.follow(ALLOWANCES_FILE));
-  const inherited = new InheritedBlocks(inheritedBlocks, mirrorIdOf(store.storeId ?? '', config.data));
+  const allowances = new Allowances(rules, stateStore.follow(ALLOWANCES_FILE));
+  const inherited = new InheritedBlocks(inheritedBlocks, mirrorIdOf(stateStore.storeId ?? '', config.data));
   const policy = new Policy(rules, new Blocks(config, rules, blocks, inherited), allowances);
   await policy.start(parts.background);
   await rememberNamespaces(rules.ownNamespaces.providers, parts.files, parts.background);

@@ -39,15 +39,15 @@ export interface StorageParts extends Base {
 
 /** Opens the store, upgrades it if an earlier release has written it, and creates the caches. */
 export async function createStorage(base: Base): Promise<StorageParts> {
-  const { config, environment, scratch, local, files, redis, store, background, timing, metrics, logger } = base;
-  await store.prove();
+  const { config, environment, scratch, local, files, redis, stateStore, background, timing, metrics, logger } = base;
+  await stateStore.prove();
   await prepareScratch(base);
   const progress = createLogger({ ...config.log, level: 'info' }, environment.log); // commands show it, too
   await upgradeStore({ files, local, data: config.data, scratch, redis }, environment.version, progress);
-  await store.start(background);
+  await stateStore.start(background);
 
   const directory = new DiskFiles(join(config.data, 'metadata'), scratch);
-  const metadataFiles = config.s3.bucket ? directory : new ProvenFiles(directory, () => store.prove());
+  const metadataFiles = config.s3.bucket ? directory : new ProvenFiles(directory, () => stateStore.prove());
   const metadataStore = new MetadataStore(metadataFiles, redis, logger, metrics);
   const { absent: absentMs, keep: keepMs } = config.freshness;
   const deadlineMs = upstreamDeadline(config);
@@ -61,7 +61,7 @@ export async function createStorage(base: Base): Promise<StorageParts> {
   const catalog = new Catalog(files, layouts, listingMs, metrics, await readLastUses(files));
   await catalog.start(background);
   const inventory: StorageParts['inventory'] = { catalog, kinds: [] };
-  const pins = store.follow(PINS_FILE);
+  const pins = stateStore.follow(PINS_FILE);
   const listStored = () => listStoredFiles(inventory.kinds);
   const retention = new Retention(catalog, listStored, config.limits.disk, pins, base.isSealed, metrics, logger);
   metrics.storedLimit.set(config.limits.disk ?? 0);

@@ -64,22 +64,22 @@ export async function diagnose(
   const { config, files, signIn } = dependencies;
   const { audit } = config.log;
   // A new client, so that open connections and remembered outages do not hide the present state.
-  const client = dependencies.client.clone();
+  const upstreamClient = dependencies.upstreamClient.clone();
   try {
     const downloads = new Downloads(dependencies);
-    const remote = listRemote({ ...dependencies, client }, targets, downloads);
+    const remote = listRemote({ ...dependencies, upstreamClient }, targets, downloads);
     const store = config.s3.bucket ? `bucket ${config.s3.bucket}` : 'data directory';
     const notChecked = await explainSeal(dependencies);
-    const loss = dependencies.store.describeLoss();
-    await client.health.readPauses();
+    const loss = dependencies.stateStore.describeLoss();
+    await upstreamClient.health.readPauses();
     const all = [
       ...(notChecked
         ? remote.map(({ subject }) => single(subject, 'connection', async () => ({ notChecked })))
         : remote),
-      ...client.health
+      ...upstreamClient.health
         .listPauses()
         .map(({ host, message }) => single(host, 'pause', async () => ({ warning: message }))),
-      ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(client, issuer)),
+      ...config.access.issuers.filter(({ keysFile }) => keysFile).map((issuer) => ofIssuer(upstreamClient, issuer)),
       ...config.access.issuers.flatMap(ofAdminRules),
       ...(signIn ? [ofSignIn(signIn)] : []),
       single('git', 'program', checkGit),
@@ -96,12 +96,12 @@ export async function diagnose(
       },
       ...(audit ? [single('audit log', 'write', () => checkAuditLog(audit))] : []),
       single('certificate', 'names', () => checkCertificate(dependencies)),
-      ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, client }) }),
+      ofPublicUrl({ config, files, arrival, connections: () => connectToSelf({ ...dependencies, upstreamClient }) }),
     ];
     const checks = (await Promise.all(all.map(examine))).flat();
     return { checks, hosts: downloads.hosts.list() };
   } finally {
-    await client.close();
+    await upstreamClient.close();
   }
 }
 
@@ -110,8 +110,8 @@ function single(subject: string, ...step: Step): Examination {
 }
 
 /** Says why no upstream may be asked; undefined when they may. */
-async function explainSeal({ config, store }: Dependencies): Promise<string | undefined> {
-  const sealState = store.follow(SEAL_FILE);
+async function explainSeal({ config, stateStore }: Dependencies): Promise<string | undefined> {
+  const sealState = stateStore.follow(SEAL_FILE);
   const state = await sealState.read().catch(() => undefined); // the check "state" reports this error
   if (config.sealed || (sealState.isKnown && sealState.value.sealed)) return 'the mirror is sealed';
   return state ? undefined : 'state/seal.json cannot be read, so the mirror may be sealed; see the check "state"';
@@ -119,7 +119,7 @@ async function explainSeal({ config, store }: Dependencies): Promise<string | un
 
 /** Lists the checks of all hosts that a sealed mirror does not ask. */
 function listRemote(dependencies: Dependencies, targets: readonly string[], downloads: Downloads): Examination[] {
-  const { config, client, upstreams } = dependencies;
+  const { config, upstreamClient, upstreams } = dependencies;
   const namespaces = new OwnNamespaces(config);
   const named = targets.filter((target) => !KIND_CLASSES.some((kind) => kind.ownsTarget?.(target))).map(parseAddress);
   const addresses = named.flatMap((address): (Provider | Module)[] => {
@@ -149,23 +149,31 @@ function listRemote(dependencies: Dependencies, targets: readonly string[], down
   for (const host of registries) {
     const own = addresses.filter(({ hostname }) => hostname === host);
     const upstream = upstreams.get(host);
-    const examination = ofRegistry(client, upstream, { addresses: own, downloads, needsSample: targets.length === 0 });
-    remote.push(withCooldown(examination, config, client, upstream));
+    const examination = ofRegistry(upstreamClient, upstream, {
+      addresses: own,
+      downloads,
+      needsSample: targets.length === 0,
+    });
+    remote.push(withCooldown(examination, config, upstreamClient, upstream));
   }
   for (const kind of KIND_CLASSES) remote.push(...kind.examinations(dependencies, targets));
-  for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile)) remote.push(ofIssuer(client, issuer));
+  for (const issuer of config.access.issuers.filter(({ keysFile }) => !keysFile))
+    remote.push(ofIssuer(upstreamClient, issuer));
   return remote;
 }
 
 /** Returns connections that trust the mirror's own certificate, beside the usual authorities. */
-async function connectToSelf({ config, client, readCertificate }: Dependencies): Promise<Connections> {
+async function connectToSelf({ config, upstreamClient, readCertificate }: Dependencies): Promise<Connections> {
   const generated = config.tls.mode === 'selfsigned' ? readAuthorities(join(config.data, 'tls/ca.pem')) : [];
   const ca = (await readCertificate().catch(() => undefined)) ?? generated.join('\n');
-  return client.connectionsOf({ certificates: () => ({ ca, cert: undefined, key: undefined }), privateNetwork: true });
+  return upstreamClient.connectionsOf({
+    certificates: () => ({ ca, cert: undefined, key: undefined }),
+    privateNetwork: true,
+  });
 }
 
-function ofIssuer(client: UpstreamClient, config: IssuerConfig): Examination {
-  const count = async (): Outcome => `${(await fetchKeys(config, client)).keys.length} to verify tokens with`;
+function ofIssuer(upstreamClient: UpstreamClient, config: IssuerConfig): Examination {
+  const count = async (): Outcome => `${(await fetchKeys(config, upstreamClient)).keys.length} to verify tokens with`;
   return single(config.issuer, 'keys', count);
 }
 
@@ -217,31 +225,31 @@ async function checkRedis({ redis }: Dependencies): Outcome {
   return 'a key was written';
 }
 
-async function checkState({ config, store }: Dependencies, isAlone: boolean): Outcome {
-  await store.check();
+async function checkState({ config, stateStore }: Dependencies, isAlone: boolean): Outcome {
+  await stateStore.check();
   const found = 'seal, blocks, tokens, keys and pins can be read';
   if (!isAlone || config.s3.bucket || process.geteuid?.() !== 0) return found;
   const asRoot = `${found} by root; what the server's user can read was not checked, so use --server or run this as that user`;
   return isActingForOwner() ? { notChecked: asRoot } : asRoot;
 }
 
-async function checkStoreId({ config, store }: Dependencies, loss: string | undefined): Outcome {
-  if (store.failure) return STATE_FAILED;
+async function checkStoreId({ config, stateStore }: Dependencies, loss: string | undefined): Outcome {
+  if (stateStore.failure) return STATE_FAILED;
   if (loss) return { warning: loss };
   if (config.storeId) return 'it is the store that storeId names';
-  const id = store.storeId ?? 'ID, with the ID that larder status shows after the first start';
+  const id = stateStore.storeId ?? 'ID, with the ID that larder status shows after the first start';
   return { notChecked: `to keep a new machine from starting on an empty store by mistake, set storeId: ${id}` };
 }
 
-async function checkDates({ files, store }: Dependencies): Outcome {
-  if (store.failure) return STATE_FAILED;
+async function checkDates({ files, stateStore }: Dependencies): Outcome {
+  if (stateStore.failure) return STATE_FAILED;
   const roots = KIND_CLASSES.map(({ layout }) => layout.root);
   return `the first-seen dates of ${await checkFirstSeen(files, roots)} addresses can be read`;
 }
 
-async function checkStore({ config, files, store }: Dependencies): Outcome {
+async function checkStore({ config, files, stateStore }: Dependencies): Outcome {
   // The volume may be unmounted, and a write would then go to the disk below it.
-  if (store.failure) return STATE_FAILED;
+  if (stateStore.failure) return STATE_FAILED;
   if (!config.s3.bucket && !existsSync(join(config.data, 'state'))) return checkNewStore(resolve(config.data));
   const name = `doctor-${randomUUID()}`;
   await files.writeText(`state/${name}`, name);

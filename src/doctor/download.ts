@@ -89,7 +89,10 @@ export class Downloads {
   /** Runs a check with a client of its own, so that the hosts of its requests can be told from those of other checks. */
   private withRegistry(services: Services, check: (registry: RegistryParts) => Outcome): Outcome {
     return this.hosts.watch(async (observer) => {
-      const upstreamClient = this.parts.client.clone({ observer, documentMs: this.parts.client.timing.documentMs });
+      const upstreamClient = this.parts.upstreamClient.clone({
+        observer,
+        documentMs: this.parts.upstreamClient.timing.documentMs,
+      });
       try {
         return await check({ upstreamClient, registryHosts: new RegistryHosts(), discover: async () => services });
       } catch (error) {
@@ -103,8 +106,8 @@ export class Downloads {
 
   /** Returns a test of `include`, `exclude` and blocks. A cooldown does not count, because no client gets the download. */
   private async readAllowed(): Promise<(address: Provider | Module, version?: Version) => boolean> {
-    const { config, store } = this.parts;
-    const state = store.follow(BLOCKS_FILE);
+    const { config, stateStore } = this.parts;
+    const state = stateStore.follow(BLOCKS_FILE);
     await state.read().catch(() => {}); // the check "state" reports this error
     const blocks = [...config.policy.block, ...(state.isKnown ? state.value : [])];
     const patterns = blocks.flatMap(({ pattern }) => unlessThrown(() => new Pattern(pattern)) ?? []);
@@ -167,7 +170,7 @@ async function followModule(parts: DoctorParts, origin: ModuleAtRegistry, { name
   } finally {
     await rm(scratch, { recursive: true, force: true, maxRetries: 3 });
   }
-  return `${name}: its files have arrived from ${nameOf(location.source, parts.client.network.secrets)}`;
+  return `${name}: its files have arrived from ${nameOf(location.source, parts.upstreamClient.network.secrets)}`;
 }
 
 function noArchive(name: string): LarderError {

@@ -58,7 +58,7 @@ export async function readStatus(
   inventory: Store,
   blocks: Blocks,
   traffic: Traffic,
-  { config, client, redis, store, isSealed }: Dependencies,
+  { config, upstreamClient, redis, stateStore, isSealed }: Dependencies,
   listWarnings: () => Promise<readonly string[]>,
 ): Promise<Status> {
   const { limits, log } = config;
@@ -66,7 +66,7 @@ export async function readStatus(
   const fromStore = async <T>(figures: Figures, read: () => Promise<T>, none: T): Promise<T> => {
     let reason = 'the store is unreachable';
     try {
-      if (!store.failure) return await read();
+      if (!stateStore.failure) return await read();
     } catch (error) {
       if (!hasCode(error, 'STORAGE')) throw error;
       reason = explain(error);
@@ -83,18 +83,18 @@ export async function readStatus(
   const minutes = await fromStore('traffic', () => traffic.list(), []);
   const redisWarnings = redis?.guard.failure ? [redis.guard.failure] : [];
   const auditLogWarnings = log.audit ? await findAuditLogFailures(log.audit) : [];
-  await client.health.readPauses();
-  const hosts = describeHosts(config, client.health);
+  await upstreamClient.health.readPauses();
+  const hosts = describeHosts(config, upstreamClient.health);
   return {
     sealed: isSealed(),
-    store: { id: store.storeId, announcement: store.announceIfNew() },
+    store: { id: stateStore.storeId, announcement: stateStore.announceIfNew() },
     redis: describeRedis(config.redis) ?? null,
     warnings: [
       ...redisWarnings,
-      ...store.warnings(),
+      ...stateStore.warnings(),
       ...auditLogWarnings,
       ...(await listWarnings()),
-      ...client.health.describe(),
+      ...upstreamClient.health.describe(),
       ...withdrawn,
       ...unknown.values(),
     ],

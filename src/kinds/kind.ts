@@ -56,9 +56,9 @@ export interface SharedParts extends VersionParts, RegistryParts {
 /** What `doctor` works with. All of it exists without a server, and while the store is down. */
 export interface DoctorParts {
   readonly config: Config;
-  readonly client: UpstreamClient;
+  readonly upstreamClient: UpstreamClient;
   readonly upstreams: Upstreams;
-  readonly store: StateStore;
+  readonly stateStore: StateStore;
   /** Lists a module with all rules applied. Undefined when `doctor` runs without a server. */
   readonly listOffered?: (address: string) => Promise<{ value: Offer }>;
   /** Returns what the page of a module's version shows. Undefined when `doctor` runs without a server. */

@@ -21,7 +21,7 @@ interface Options {
   readonly config: Config;
   readonly upstreams: Upstreams;
   readonly replacementUrls: readonly ReplacementUrl[];
-  readonly client: UpstreamClient;
+  readonly upstreamClient: UpstreamClient;
   readonly inherited: InheritedBlocks;
   readonly isSealed: () => boolean;
   readonly onChange: (host: string, changes: BlockChanges) => void;
@@ -76,12 +76,12 @@ export class OuterBlocks {
   }
 
   private async followAt(host: string, outer: Outer): Promise<void> {
-    const { client, inherited, isSealed, onChange } = this.options;
+    const { upstreamClient, inherited, isSealed, onChange } = this.options;
     if (isSealed() || performance.now() < (this.skippedUntil.get(host) ?? 0)) return;
     const known = inherited.listOfUpstream(host);
     const url = new URL(`${outer.root}/registry/${outer.name ?? host}/blocks`);
     const fetchBlocks = async () => {
-      const { data } = blockListSchema.safeParse((await client.getJson(outer.upstream, url)).json);
+      const { data } = blockListSchema.safeParse((await upstreamClient.getJson(outer.upstream, url)).json);
       if (data) return renameHost(data, outer.name ?? host, host);
       throw new LarderError('UPSTREAM_INVALID', `${url.host} does not answer with a list of blocks`);
     };

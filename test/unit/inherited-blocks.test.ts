@@ -120,7 +120,13 @@ test('only a list lifts the block of an outer mirror, and another program is lef
     'a.test': { credentials: {} },
     'b.test': { url: 'https://nexus.test', credentials: {} },
   } as never);
-  const options = { replacementUrls: [], upstreams, client: { getJson }, isSealed: () => false, onChange: vi.fn() };
+  const options = {
+    replacementUrls: [],
+    upstreams,
+    upstreamClient: { getJson },
+    isSealed: () => false,
+    onChange: vi.fn(),
+  };
   const follower = new OuterBlocks({ ...options, inherited: inner.inherited } as never);
   await follower.follow('a.test');
   expect(getJson).not.toHaveBeenCalled();

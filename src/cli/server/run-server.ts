@@ -49,10 +49,10 @@ export async function prepareServer(
   const logger = createLogger(config.log, environment.log);
   for (const message of warnings) logger.warn(message);
   const app = await createApp(config, logger, environment);
-  await app.store.allowWitness();
+  await app.stateStore.allowWitness();
   const ofProviders = await listProviderWarnings(config, app.rules.ownNamespaces.providers, archivesInFiles(app.files));
   for (const message of ofProviders) logger.warn(message);
-  if (app.redis) void app.store.compareWith(app.redis);
+  if (app.redis) void app.stateStore.compareWith(app.redis);
   const listen = async (isTerminal: boolean): Promise<string> => {
     const { port, host } = config.listen;
     await once(app.server.listen(port, host, BACKLOG), 'listening').catch(({ code }) => {

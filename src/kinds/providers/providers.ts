@@ -56,21 +56,21 @@ export class Providers implements Kind {
   static readonly ownLayout = ownProviderLayout;
 
   /** Checks the publishers of the CLIs. Registries have modules too, so `doctor` checks them itself. */
-  static examinations({ config, client, upstreams }: DoctorParts): Examination[] {
+  static examinations({ config, upstreamClient, upstreams }: DoctorParts): Examination[] {
     const mirrored = listClis(config.clis);
     return Object.values(CLIS)
       .filter((main) => mirrored.includes(main))
       .map((main) => {
         const upstream = upstreams.get(main.hostname);
         const list = async (cli: Cli): Outcome => {
-          const { versions } = await new CliPublisher(client, upstream, cli).versions();
+          const { versions } = await new CliPublisher(upstreamClient, upstream, cli).versions();
           return `${versions.length} of ${cli.name} are listed`;
         };
-        const { fileHost } = new CliPublisher(client, upstream, main);
-        const steps: Step[] = [...connectionSteps(client, upstream, fileHost), ['releases', () => list(main)]];
+        const { fileHost } = new CliPublisher(upstreamClient, upstream, main);
+        const steps: Step[] = [...connectionSteps(upstreamClient, upstream, fileHost), ['releases', () => list(main)]];
         const products = mirrored.filter((cli) => cli.hostname === main.hostname && cli !== main);
         const targets = products.map((cli): Step => [`releases of ${cli.name}`, () => list(cli)]);
-        return withCooldown({ subject: main.hostname, steps, targets }, config, client, upstream);
+        return withCooldown({ subject: main.hostname, steps, targets }, config, upstreamClient, upstream);
       });
   }
 

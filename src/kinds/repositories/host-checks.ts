@@ -23,8 +23,8 @@ export function examineGitHosts(parts: DoctorParts, targets: readonly string[]):
 }
 
 /** Says which of GitHub's limits applies to git. Nearly all modules of the public registries are fetched from there. */
-function examineGitLimit({ config, client }: DoctorParts): Examination[] {
-  const { github } = client;
+function examineGitLimit({ config, upstreamClient }: DoctorParts): Examination[] {
+  const { github } = upstreamClient;
   const { url, token, tokenFile } = settingsOf(config.git, { host: GITHUB_HOST });
   const asksRegistry = Object.entries(config.upstreams.hosts).some(([name, { url }]) => isPublicRegistry(name) && !url);
   if (url || !(asksRegistry || github.isSet || Object.hasOwn(config.git, GITHUB_HOST))) return [];
@@ -37,8 +37,8 @@ function examineGitLimit({ config, client }: DoctorParts): Examination[] {
             'git is limited by IP address, and GitHub does not say how much is left; set github.token or github.app',
         };
   const ofCredential: Step[] = [
-    ...connectionSteps(client, github.upstream, new URL(GITHUB_API)),
-    ['rate limit', () => checkRateLimit(client, github.upstream, `${github}`)],
+    ...connectionSteps(upstreamClient, github.upstream, new URL(GITHUB_API)),
+    ['rate limit', () => checkRateLimit(upstreamClient, github.upstream, `${github}`)],
   ];
   return [{ subject: 'GitHub', steps: github.isSet ? ofCredential : [], targets: [['limit for git', checkGit]] }];
 }
@@ -54,12 +54,12 @@ function parseRepository(text: string): URL {
 }
 
 function ofGitHost(parts: DoctorParts, host: string, named: URL[]): Examination {
-  const { config, client } = parts;
+  const { config, upstreamClient } = parts;
   const repositories = named.filter((url) => url.host === host);
   const settings = settingsOf(config.git, { host });
   const { url: replacementUrl, sshKey } = settings;
   const rights = { privateNetwork: Object.hasOwn(config.git, host), withheld: undefined };
-  const options = { hosts: config.git, client, rightsFor: () => rights };
+  const options = { hosts: config.git, client: upstreamClient, rightsFor: () => rights };
   const list = async (url: URL): Outcome => {
     const scratch = await createScratch(parts);
     const remote = new Remote(url, { ...options, scratch, signal: AbortSignal.timeout(GIT_MS) });
@@ -79,14 +79,16 @@ function ofGitHost(parts: DoctorParts, host: string, named: URL[]): Examination 
   const listings = repositories.map((url): Step => [`repository ${url.pathname.slice(1)}`, () => list(url)]);
   return {
     subject: `git ${host}`,
-    steps: usesSsh ? [] : connectionSteps(client, gitUpstream(client.network.variables, host, settings, rights), url),
+    steps: usesSsh
+      ? []
+      : connectionSteps(upstreamClient, gitUpstream(upstreamClient.network.variables, host, settings, rights), url),
     targets: listings.length > 0 ? listings : [['credentials', noRepository]],
   };
 }
 
 /** Creates a temporary directory, if possible in the data directory, because /tmp may be read-only in a container. */
-export function createScratch({ config, store }: DoctorParts): Promise<string> {
-  const data = store.failure && !config.s3.bucket ? tmpdir() : config.data;
+export function createScratch({ config, stateStore }: DoctorParts): Promise<string> {
+  const data = stateStore.failure && !config.s3.bucket ? tmpdir() : config.data;
   const createIn = (directory: string): Promise<string> => mkdtemp(resolve(directory, 'larder-doctor-'));
   return createIn(join(data, 'partial'))
     .catch(() => createIn(data))

@@ -12,7 +12,7 @@ import { ToolAtGitHub } from './origin.ts';
  * Checks GitHub, and the latest release of each tool that the settings or the targets name.
  * @throws INVALID_ADDRESS, NOT_ALLOWED for a target
  */
-export function examineGitHub({ config, client }: DoctorParts, targets: readonly string[]): Examination[] {
+export function examineGitHub({ config, upstreamClient }: DoctorParts, targets: readonly string[]): Examination[] {
   const list = new ToolList(config.tools);
   const named = targets.filter(isToolAddress).map(Tool.parse);
   const unlisted = named.find((tool) => !list.includes(`${tool}`));
@@ -20,9 +20,9 @@ export function examineGitHub({ config, client }: DoctorParts, targets: readonly
     throw new LarderError('NOT_ALLOWED', `${unlisted} is not mirrored here`, { hint: 'see tools.releases' });
   if (list.patterns.length === 0) return [];
 
-  const github = new GitHub(client, config.tools);
-  const steps: Step[] = connectionSteps(client, github.api, new URL(github.apiUrl));
-  if (!github.isLarder) steps.push(['rate limit', () => checkRateLimit(client, github.api, github.credential)]);
+  const github = new GitHub(upstreamClient, config.tools);
+  const steps: Step[] = connectionSteps(upstreamClient, github.api, new URL(github.apiUrl));
+  if (!github.isLarder) steps.push(['rate limit', () => checkRateLimit(upstreamClient, github.api, github.credential)]);
   const tools = named.length > 0 ? named : list.listNamed();
   const checks = tools.map((tool): Step => [tool.path, () => checkTool(github, list, tool)]);
   const notChecked = `name a tool, as in larder doctor ${TOOL_HOST}/acme/deployer`;

@@ -19,7 +19,7 @@ import { readTemplates, type Templates } from './templates.ts';
 
 /** Checks the git host of each own namespace, and the modules among the targets. @throws INVALID_ADDRESS */
 export function examineNamespaces(parts: DoctorParts, targets: readonly string[]): Examination[] {
-  const { config, client } = parts;
+  const { config, upstreamClient } = parts;
   const own = new OwnNamespaces(config);
   const modules = targets.flatMap((target) => {
     const [hostname = '', namespace = '', name = '', system, ...rest] = target.split('/');
@@ -36,11 +36,11 @@ export function examineNamespaces(parts: DoctorParts, targets: readonly string[]
       monorepo
         ? checkTags(parts, templates, monorepo)
         : { notChecked: `name a module, as in larder doctor ${subject}/network/aws` };
-    const upstream = gitUpstream(client.network.variables, host, settings, ALL_RIGHTS);
+    const upstream = gitUpstream(upstreamClient.network.variables, host, settings, ALL_RIGHTS);
     const usesSsh = settings.sshKey && !settings.url;
     return {
       subject,
-      steps: usesSsh ? [] : connectionSteps(client, upstream, new URL(settings.url ?? `https://${host}`)),
+      steps: usesSsh ? [] : connectionSteps(upstreamClient, upstream, new URL(settings.url ?? `https://${host}`)),
       targets: [
         ...(checks.length > 0 ? checks : [['tags', checkAny] as const]),
         ...listCooldownChecks(parts, subject, named),
@@ -63,8 +63,8 @@ function listCooldownChecks(parts: DoctorParts, namespace: string, named: readon
 }
 
 /** Lists only a module that has been listed before, because the first list binds its versions to their commits. */
-async function checkCooldown({ store, listOffered }: DoctorParts, module: Module): Outcome {
-  const isKnown = Object.keys(await new Bindings(store).read(module.path)).length > 0;
+async function checkCooldown({ stateStore, listOffered }: DoctorParts, module: Module): Outcome {
+  const isKnown = Object.keys(await new Bindings(stateStore).read(module.path)).length > 0;
   if (!listOffered || !isKnown) return warnOfCooldown(module.path);
   const releases = await readReleases(`${module}`, () => listOffered(`${module}`));
   const found = describeReleases(releases);
@@ -78,10 +78,10 @@ function listPackageChecks(parts: DoctorParts, { settings }: Templates, named: r
 }
 
 /** Repeats the warnings about the package of the highest version. Packs nothing. */
-async function checkPackage({ store, describeModule }: DoctorParts, module: Module): Outcome {
+async function checkPackage({ stateStore, describeModule }: DoctorParts, module: Module): Outcome {
   const fix = `larder warm --module ${module} names the paths that a package lacks`;
   if (!describeModule) return { notChecked: `only a running mirror checks packages; ${fix}` };
-  const bound = Object.keys(await new Bindings(store).read(module.path));
+  const bound = Object.keys(await new Bindings(stateStore).read(module.path));
   const version = bound.sort(compareVersions).at(-1);
   const details = version === undefined ? undefined : await describeModule(module, version).catch(ignoreNotFound);
   if (!details?.sha256) return { notChecked: `the highest version is not stored; ${fix}` };
@@ -102,12 +102,18 @@ async function checkModule(parts: DoctorParts, templates: Templates, module: Mod
 
 /** Lists the tags at the git host, and stores nothing. @param module by default all modules of a monorepo */
 async function checkTags(parts: DoctorParts, templates: Templates, repository: URL, module?: Module): Outcome {
-  const { config, client } = parts;
+  const { config, upstreamClient } = parts;
   const url = repositoryUrl(config.git, repository);
   const rightsFor = ({ host }: URL) =>
     host === url.host ? ALL_RIGHTS : { privateNetwork: false, withheld: 'it has moved to another host' };
   const scratch = await createScratch(parts);
-  const options = { hosts: config.git, client, rightsFor, scratch, signal: AbortSignal.timeout(GIT_MS) };
+  const options = {
+    hosts: config.git,
+    client: upstreamClient,
+    rightsFor,
+    scratch,
+    signal: AbortSignal.timeout(GIT_MS),
+  };
   return readTags(url, options, templates, module).finally(() => rm(scratch, { recursive: true, force: true }));
 }
 
@@ -142,8 +148,8 @@ async function readTags(url: URL, options: RemoteOptions, templates: Templates, 
   });
 }
 
-async function checkBindings({ store }: DoctorParts, namespace: string): Outcome {
-  const { modules, failures } = await new Bindings(store).readAll();
+async function checkBindings({ stateStore }: DoctorParts, namespace: string): Outcome {
+  const { modules, failures } = await new Bindings(stateStore).readAll();
   if (failures.length > 0) throw failures[0];
   const bound = [...modules]
     .filter(([path]) => path.startsWith(`${namespace}/`))
