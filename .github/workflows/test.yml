@@ -13,7 +13,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs Debian's packages. Its tests start systemd and containers, which needs root and --privileged.
     container:
-      image: node:20-bookworm
+      image: node:20-bookworm # the oldest that works; .ci/run also runs npm test with Node.js 24 and the newest
       options: --privileged --init
       volumes: [/tmp] # the tests mount overlay file systems there
     timeout-minutes: 90
