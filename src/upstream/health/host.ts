@@ -360,7 +360,9 @@ export class Host {
 
   private tooSlow(): LarderError {
     const host = this.findOldestDocument()?.request.currentUrl?.().host ?? this.name;
-    return new LateError(`${host} takes more than ${this.timing.slowMs / 1_000} s to answer`);
+    const { slowMs, silentMs } = this.timing;
+    if (this.state === 'silent') return new LateError(`${host} has sent nothing for at least ${silentMs / 1_000} s`);
+    return new LateError(`${host} takes more than ${slowMs / 1_000} s to answer`);
   }
 
   private gapAfter(error: LarderError | undefined): number {
