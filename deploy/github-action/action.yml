@@ -6,7 +6,7 @@ inputs:
     description: The address of the mirror, such as https://larder.corp.example.
     required: true
   install:
-    description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.11.5, or without a version for the newest release. By default nothing is installed.
+    description: What to install, separated by spaces. "." stands for what the version files and .tflint.hcl name. A CLI or a tool is named like tofu@1.12.6, or without a version for the newest release. By default nothing is installed.
     default: ""
   providers:
     description: Directories, separated by spaces. Providers are then unpacked once for the runner and linked into .terraform at each init, which makes init fast. "." stands for the whole repository. Check the repository out first. The variable LARDER_PROVIDER_CACHE names the directory that keeps them.

@@ -19,9 +19,9 @@ const closed = { ...open, needsToken: true, hasOwnAuthority: true };
 test.for([
   ['the line', setupLine(open, 'Linux')],
   ['the line for Windows', setupLine(open, 'Windows')],
-  ['the Action', githubStep(closed, 'tofu@1.11.5')],
-  ['the template', gitlabInclude(closed, 'tofu@1.11.5')],
-  ['any other job', jobLines(closed, 'tofu@1.11.5')],
+  ['the Action', githubStep(closed, 'tofu@1.12.6')],
+  ['the template', gitlabInclude(closed, 'tofu@1.12.6')],
+  ['any other job', jobLines(closed, 'tofu@1.12.6')],
   ['host blocks', snippets.hostBlocks(open)],
   [
     'network_mirror',

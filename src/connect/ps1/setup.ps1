@@ -11,7 +11,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   -Undo             remove all that this script has written
   -Direct PREFIXES  let git reach these repositories itself, such as github.com/acme; case matters
   -Job DIRECTORY    write only into this directory, and set the variables only for this process
-  -Install TOOLS    install CLIs and tools, such as tofu@1.11.5, tflint; the newest release without a version
+  -Install TOOLS    install CLIs and tools, such as tofu@1.12.6, tflint; the newest release without a version
   -Install .        install what the version files of this directory name, and the plugins in its .tflint.hcl
 
   LARDER_TOKEN      the token for the mirror

@@ -14,7 +14,7 @@ Connects OpenTofu, Terraform, git, Terragrunt and the version managers to a Lard
   --direct PREFIX   let git reach these repositories itself, such as github.com/acme; case matters; may be repeated
   --job DIRECTORY   write only into this directory; DIRECTORY/env then has the variables
   --github          the same for a job of GitHub Actions, whose later steps get the variables
-  --install TOOL    install a CLI or a tool, such as tofu@1.11.5 or tflint; the newest release without a version; may be repeated
+  --install TOOL    install a CLI or a tool, such as tofu@1.12.6 or tflint; the newest release without a version; may be repeated
   --install .       install what the version files of this directory name, and the plugins in its .tflint.hcl
   --providers DIRECTORY
                     make init fast: for each lock file in and below this directory, unpack the providers once for this

@@ -66,7 +66,7 @@ export function setupTools(
 function readArgument(text: string): ToolFile {
   const [, name, version] = /^([\w./:-]+)(?:@([^\s#]*))?$/.exec(text) ?? [];
   if (name === undefined)
-    throw new LarderError('INVALID_REQUEST', 'write a name and an optional version, such as tofu@1.11.5');
+    throw new LarderError('INVALID_REQUEST', 'write a name and an optional version, such as tofu@1.12.6');
   const path = /^[\w-]+\/[\w.-]+$/.test(name) ? `github.com/${name}` : name;
   return readToolVersions({ path: 'argument', text: `${path} ${version || 'latest'}` });
 }

@@ -22,7 +22,7 @@ const OUTCOME_TAGS: Record<Outcome, string> = {
 const LISTS: Record<ListKind, { label: string; example: string }> = {
   providers: { label: 'Provider', example: 'hashicorp/aws ~> 5.0' },
   modules: { label: 'Module', example: 'terraform-aws-modules/vpc/aws 5.1.0' },
-  clis: { label: 'CLI', example: 'tofu 1.11.5' },
+  clis: { label: 'CLI', example: 'tofu 1.12.6' },
   tools: { label: 'Tool', example: 'terragrunt 1.0.6' },
 };
 const FIELDS = Object.keys(LISTS) as ListKind[];

@@ -70,12 +70,12 @@ async function publishReleases(): Promise<void> {
   await github.tool('terraform-linters/tflint-ruleset-terraform', '0.14.1', { platforms, program });
 
   const archives = {
-    [`tofu_1.11.5_${PLATFORM}.zip`]: zip({ tofu: read('tofu') }),
-    [`tofu_1.11.5_${PLATFORM}.tar.gz`]: tarball('tofu', read('tofu'), 0),
+    [`tofu_1.12.6_${PLATFORM}.zip`]: zip({ tofu: read('tofu') }),
+    [`tofu_1.12.6_${PLATFORM}.tar.gz`]: tarball('tofu', read('tofu'), 0),
   };
-  const checks = { checksums: 'tofu_1.11.5_SHA256SUMS', signature: '.gpgsig' };
-  const files = await github.release('opentofu/opentofu', 'v1.11.5', archives, checks);
-  upstream.serve('https://get.opentofu.org/tofu/api.json', { versions: [{ id: '1.11.5', files: [...files.keys()] }] });
+  const checks = { checksums: 'tofu_1.12.6_SHA256SUMS', signature: '.gpgsig' };
+  const files = await github.release('opentofu/opentofu', 'v1.12.6', archives, checks);
+  upstream.serve('https://get.opentofu.org/tofu/api.json', { versions: [{ id: '1.12.6', files: [...files.keys()] }] });
 }
 
 /** Returns a machine with the repository, an empty home, and none of the tools. */
@@ -103,7 +103,7 @@ test('warm, export and import fill a sealed mirror, from which a job with an emp
   const lines = `${setUp}\n${job.text}`.replaceAll('https://larder.corp.example', closed.url);
   const { exitCode, output } = await runner.run(lines);
   expect(output.match(/^installed .*/gm), output).toEqual([
-    'installed tofu 1.11.5',
+    'installed tofu 1.12.6',
     'installed terragrunt 1.0.6',
     'installed tflint 0.62.1',
     'installed tflint-ruleset-terraform 0.14.1',

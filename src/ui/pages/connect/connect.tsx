@@ -84,7 +84,7 @@ function Job(connection: Connection): VNode {
       <Snippet name="lines for the job" text={JOBS[system](connection, CLIS[cli])} />
       <p class="note">
         {system !== 'Other' && "YOUR-ORG/larder is your company's copy of Larder's repository. "}
-        Name a version as in <code>{CLIS[cli]}@1.11.5</code>.{' '}
+        Name a version as in <code>{CLIS[cli]}@1.12.6</code>.{' '}
         {connection.needsToken &&
           (system === 'Other'
             ? "Put the job's OIDC token into LARDER_ID_TOKEN, or another token into LARDER_TOKEN."
