@@ -52,40 +52,39 @@ export class Metrics {
   readonly requests = this.counter({
     name: 'larder_requests_total',
     help:
-      'This counts the responses sent to clients, by protocol (door) and outcome. The outcome is hit for a cached ' +
-      'archive or package, miss for one that had to be fetched, ok for any other success, stale for an expired ' +
-      'response that was served because its registry is failing, refused for 4xx, error for 5xx, and aborted if the ' +
-      'connection closed early.',
+      'The number of responses sent to clients. The outcome is hit for a cached archive or package, miss for one ' +
+      'that had to be fetched, ok for any other success, stale for an expired response that was served because ' +
+      'its registry is failing, refused for 4xx, error for 5xx, and aborted if the connection closed early.',
     labelNames: ['door', 'outcome'],
   });
   readonly servedBytes = this.counter({
     name: 'larder_served_bytes_total',
-    help: 'This is the total size of all responses sent to clients, in bytes.',
+    help: 'The total size of all responses sent to clients, in bytes.',
   });
   readonly responseBytes = this.counter({
     name: 'larder_response_bytes_total',
-    help: 'This is the total size of the responses sent to clients, in bytes, by protocol (door).',
+    help: 'The total size of the responses sent to clients, in bytes, by protocol.',
     labelNames: ['door'],
   });
   readonly requestSeconds = this.histogram({
     name: 'larder_request_seconds',
     help:
-      'This measures the time from receiving a request to the end of its response, in seconds, by protocol (door). ' +
-      'Responses that are served straight from memory are not timed.',
+      'The time from receiving a request to the end of its response, in seconds. Responses that are served ' +
+      'straight from memory are not timed.',
     labelNames: ['door'],
     buckets: [0.005, 0.025, 0.1, 0.5, 2, 10, 60],
   });
   readonly authFailures = this.counter({
     name: 'larder_auth_failures_total',
     help:
-      'This counts the requests that were refused for lack of a valid token or of rights. The kind is ' +
+      'The number of requests that were refused for lack of a valid token or of rights. The kind is ' +
       'unauthenticated for 401 and forbidden for 403.',
     labelNames: ['kind'],
   });
   readonly cacheLookups = this.counter({
     name: 'larder_cache_lookups_total',
     help:
-      'This counts the lookups in the caches. The cache is metadata, archives (providers, CLIs and tools) or ' +
+      'The number of lookups in the caches. The cache is metadata, archives (providers, CLIs and tools) or ' +
       'packages (modules), and the result is hit or miss.',
     labelNames: ['cache', 'result'],
   });
@@ -94,54 +93,54 @@ export class Metrics {
   readonly upstreamRequests = this.counter({
     name: 'larder_upstream_requests_total',
     help:
-      'This counts the requests sent to each upstream registry and its file hosts. A request and its retries count ' +
+      'The number of requests sent to each upstream registry and its file hosts. A request and its retries count ' +
       'once. The code is OK or the error code.',
     labelNames: ['registry', 'code'],
   });
   readonly upstreamSeconds = this.histogram({
     name: 'larder_upstream_seconds',
     help:
-      'This measures the time from sending a request to an upstream until its response headers arrive, in seconds, ' +
-      'by registry (host). Each retry is timed separately.',
+      'The time from sending a request to an upstream until its response headers arrive, in seconds. Each retry ' +
+      'is timed separately.',
     labelNames: ['host'],
   });
   readonly receivedBytes = this.counter({
     name: 'larder_upstream_received_bytes_total',
     help:
-      'This is the total size of the metadata and archives received from upstreams, in bytes, by registry (host). ' +
-      'Git fetches and requests that are only passed through are not counted.',
+      'The total size of the metadata and archives received from upstreams, in bytes. Git fetches and requests ' +
+      'that are only passed through are not counted.',
     labelNames: ['host'],
   });
   readonly upstreamFailures = this.counter({
     name: 'larder_upstream_failures_total',
     help:
-      'This counts the requests to upstreams that still failed after all retries, by registry (host). The reason is ' +
-      'connection, timeout, busy (429), failing (5xx), refused or invalid.',
+      'The number of requests to upstreams that still failed after all retries. The reason is connection, ' +
+      'timeout, busy (429), failing (5xx), refused or invalid.',
     labelNames: ['host', 'reason'],
   });
   readonly troubledHosts = this.gauge({
     name: 'larder_circuit_open',
     help:
-      'This counts the hosts of a registry that are slow, unreachable or failing. While a host is in this state, ' +
+      'The number of hosts of a registry that are slow, unreachable or failing. While a host is in this state, ' +
       'clients get cached responses without waiting for it.',
     labelNames: ['host'],
   });
   readonly waitingRequests = this.gauge({
     name: 'larder_upstream_requests_waiting',
-    help: 'This counts the downloads that are queued because of limits.downloads, by registry (host).',
+    help: 'The number of downloads that are queued because of limits.downloads, by registry.',
     labelNames: ['host'],
   });
   readonly refreshedLists = this.counter({
     name: 'larder_refreshed_lists_total',
     help:
-      'This counts the version lists that were refreshed in the background before they expired. The code is OK or ' +
+      'The number of version lists that were refreshed in the background before they expired. The code is OK or ' +
       'the error code.',
     labelNames: ['code'],
   });
   readonly changedReleases = this.counter({
     name: 'larder_changed_releases_total',
     help:
-      'This counts the times that a registry listed a different checksum or content for a version that the mirror ' +
+      'The number of times that a registry listed a different checksum or content for a version that the mirror ' +
       'already knew.',
   });
 
@@ -149,56 +148,54 @@ export class Metrics {
   readonly downloads = this.counter({
     name: 'larder_downloads_total',
     help:
-      'This counts the downloads of provider archives, module packages and tools from upstreams. The code is OK or ' +
+      'The number of downloads of provider archives, module packages and tools from upstreams. The code is OK or ' +
       'the error code.',
     labelNames: ['code'],
   });
   readonly fetchedBytes = this.counter({
     name: 'larder_fetched_bytes_total',
-    help:
-      'This is the total size of the provider archives, module packages and tools downloaded from upstreams, in ' +
-      'bytes.',
+    help: 'The total size of the provider archives, module packages and tools downloaded from upstreams, in bytes.',
   });
   readonly runningDownloads = this.gauge({
     name: 'larder_downloads_running',
-    help: 'This counts the downloads from upstreams that are in progress.',
+    help: 'The number of downloads from upstreams that are in progress.',
   });
   readonly waitingDownloads = this.gauge({
     name: 'larder_downloads_waiting',
-    help: 'This counts the downloads that are queued because of limits.downloads, for all registries together.',
+    help: 'The number of downloads that are queued because of limits.downloads, for all registries together.',
   });
   readonly runningPackages = this.gauge({
     name: 'larder_packages_in_progress',
-    help: 'This counts the module packages that are being fetched or packed.',
+    help: 'The number of module packages that are being fetched or packed.',
   });
   /** The gauges of the tasks that wait for a worker thread, by the name of the task. */
   readonly waitingTasks: Partial<Record<string, Gauge>> = {
     repack: this.gauge({
       name: 'larder_packages_waiting',
-      help: 'This counts the module packages that are waiting for a worker thread to pack them.',
+      help: 'The number of module packages that are waiting for a worker thread to pack them.',
     }),
     hashZip: this.gauge({
       name: 'larder_hashes_waiting',
-      help: 'This counts the provider archives that are waiting for a worker thread to compute their h1: hash.',
+      help: 'The number of provider archives that are waiting for a worker thread to compute their h1: hash.',
     }),
   };
 
   // Warm jobs
   readonly runningJobs = this.gauge({
     name: 'larder_warm_jobs',
-    help: 'This counts the warm jobs that this replica is running.',
+    help: 'The number of warm jobs that this replica is running.',
   });
   readonly endedJobs = this.counter({
     name: 'larder_warm_jobs_ended_total',
     help:
-      'This counts the warm jobs that have ended. The state is finished, cancelled or failed. A finished job can ' +
+      'The number of warm jobs that have ended. The state is finished, cancelled or failed. A finished job can ' +
       'have failed items, which larder_warm_items_total counts.',
     labelNames: ['state'],
   });
   readonly jobItems = this.counter({
     name: 'larder_warm_items_total',
     help:
-      'This counts the items of the warm jobs that have ended. The outcome is present if the item was already ' +
+      'The number of items of the warm jobs that have ended. The outcome is present if the item was already ' +
       'cached, stored if the job fetched it, or failed.',
     labelNames: ['outcome'],
   });
@@ -206,74 +203,72 @@ export class Metrics {
   // The store and Redis
   readonly storedBytes = this.gauge({
     name: 'larder_stored_bytes',
-    help: 'This is the total size of the cached providers, CLIs, modules, tools and git repositories, in bytes.',
+    help: 'The total size of the cached providers, CLIs, modules, tools and git repositories, in bytes.',
   });
   readonly storedLimit = this.gauge({
     name: 'larder_stored_limit_bytes',
-    help: 'This is the cache size that limits.disk allows, in bytes. It is 0 if there is no limit.',
+    help: 'The cache size that limits.disk allows, in bytes. It is 0 if there is no limit.',
   });
   readonly evictions = this.counter({
     name: 'larder_evictions_total',
-    help: 'This counts the files that were removed from the cache to stay below limits.disk.',
+    help: 'The number of files that were removed from the cache to stay below limits.disk.',
   });
   readonly freeDisk = this.gauge({
     name: 'larder_disk_free_bytes',
-    help: 'This is the free space on the disk of the data directory, in bytes.',
+    help: 'The free space on the disk of the data directory, in bytes.',
   });
   readonly storeUp = this.gauge({
     name: 'larder_store_up',
-    help: 'This shows whether the data directory or the bucket can be read: 1 if it can, and 0 if it cannot.',
+    help: 'The value is 1 if the data directory or the bucket can be read, and otherwise 0.',
   });
   readonly storeIsNew = this.gauge({
     name: 'larder_store_new',
     help:
-      'This shows whether Larder started with an empty store during the last day, which may mean a missing volume: ' +
-      '1 if it did. It stays 0 if the setting storeId names the store.',
+      'Whether Larder started with an empty store during the last day, which may mean a missing volume: 1 if it ' +
+      'did. It stays 0 if the setting storeId names the store.',
   });
   readonly stateProblems = this.gauge({
     name: 'larder_state_problems',
     help:
-      'This counts the state files (seal, blocks, tokens, keys, pins and first-seen dates) that cannot be used. The ' +
+      'The number of state files (seal, blocks, tokens, keys, pins and first-seen dates) that cannot be used. The ' +
       'condition is unreadable or damaged. The condition unreachable is 1 while the whole store is unreachable.',
     labelNames: ['condition'],
   });
   readonly bucketRequests = this.counter({
     name: 'larder_bucket_requests_total',
     help:
-      'This counts the requests sent to the S3 bucket. A request and its retries count once. The operation is read ' +
+      'The number of requests sent to the S3 bucket. A request and its retries count once. The operation is read ' +
       'or write, and the outcome is ok or error.',
     labelNames: ['operation', 'outcome'],
   });
   readonly localCopyBytes = this.gauge({
     name: 'larder_bucket_cache_bytes',
-    help:
-      'This is the total size of the local copies of files in the S3 bucket, in bytes. The setting s3.cache limits ' +
-      'it.',
+    help: 'The total size of the local copies of files in the S3 bucket, in bytes. The setting s3.cache limits it.',
   });
   readonly metadataUp = this.gauge({
     name: 'larder_metadata_store_up',
     help:
-      'This shows whether the cache of registry responses works: 1 if it does, and 0 if it does not. The kind is ' +
-      'redis, or embedded for the local directory.',
+      'The value is 1 if the cache of registry responses works, and otherwise 0. The kind is redis, or embedded ' +
+      'for the local directory.',
     labelNames: ['kind'],
   });
   readonly metadataSeconds = this.histogram({
     name: 'larder_metadata_store_seconds',
     help:
-      'This measures the time that one operation on the cache of registry responses takes, in Redis or in the local ' +
-      'directory, in seconds.',
+      'The time that one operation on the cache of registry responses takes, in Redis or in the local directory, ' +
+      'in seconds.',
     labelNames: ['operation'],
     buckets: [0.001, 0.005, 0.025, 0.1, 0.5, 2],
   });
   readonly metadataFailures = this.counter({
     name: 'larder_metadata_store_failures_total',
-    help: 'This counts the failed operations on the cache of registry responses, in Redis or in the local directory.',
+    help: 'The number of failed operations on the cache of registry responses, in Redis or in the local directory.',
     labelNames: ['operation'],
   });
   readonly unsharedLeases = this.counter({
     name: 'larder_leases_unshared_total',
     help:
-      'This counts the locks that this replica took only for itself because Redis was failing. Another replica may ' +
+      'The number of locks that this replica took only for itself because Redis was failing. Another replica may ' +
       'have repeated the same work.',
   });
 
@@ -285,13 +280,11 @@ export class Metrics {
   });
   readonly overloaded = this.gauge({
     name: 'larder_overloaded',
-    help: 'Whether this replica has been short of CPU time for about a minute: 1 if it has, and 0 if it has not.',
+    help: 'The value is 1 if this replica has been short of CPU time for about a minute, and otherwise 0.',
   });
   readonly sealed = this.gauge({
     name: 'larder_sealed',
-    help:
-      'This shows whether the mirror is sealed, and so sends no requests to upstreams: 1 if it is, and 0 if it is ' +
-      'not.',
+    help: 'The value is 1 if the mirror is sealed, and otherwise 0.',
   });
 
   constructor() {
@@ -351,7 +344,7 @@ export class Metrics {
   addFailedSchedules(countSchedules: () => Promise<number | undefined>): void {
     const gauge: Gauge = this.gauge({
       name: 'larder_schedules_failed',
-      help: 'This counts the entries of warm.schedules whose last run has failed. All replicas report the same number.',
+      help: 'The number of entries of warm.schedules whose last run has failed. All replicas report the same number.',
       collect: async () => {
         const count = await countSchedules();
         if (count === undefined) gauge.remove();
@@ -365,7 +358,7 @@ export class Metrics {
     const gauge: Gauge = this.gauge({
       name: 'larder_tokens_expiring',
       help:
-        'This counts the tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI ' +
+        'The number of tokens from larder create-token that expire within 14 days. The tokens of sign-ins and CI ' +
         'jobs, and the tokens that people create for themselves, are not counted.',
       collect: async () => {
         const count = await countTokens();

@@ -20,7 +20,7 @@ export function addEarlierMetrics(registry: Registry): void {
     new Gauge({
       registers,
       name,
-      help: `This is an older name for ${source}, with the same value.`,
+      help: `An older name for ${source}, with the same value.`,
       async collect() {
         this.set(await sum(source));
       },
@@ -30,7 +30,7 @@ export function addEarlierMetrics(registry: Registry): void {
   new Gauge({
     registers,
     name: 'larder_disk_limit_bytes',
-    help: 'This is an older name for larder_stored_limit_bytes. It is absent if there is no limit.',
+    help: 'An older name for larder_stored_limit_bytes. It is absent if there is no limit.',
     async collect() {
       const limit = await sum('larder_stored_limit_bytes');
       if (limit > 0) this.set(limit);
@@ -41,7 +41,7 @@ export function addEarlierMetrics(registry: Registry): void {
   new Gauge({
     registers,
     name: 'larder_ready',
-    help: 'This is an older name for larder_store_up (the checks archives and seal) and larder_metadata_store_up (the check metadata).',
+    help: 'An older name for larder_store_up (the checks archives and seal) and larder_metadata_store_up (the check metadata).',
     labelNames: ['check'],
     async collect() {
       for (const check of ['archives', 'seal']) this.set({ check }, await sum('larder_store_up'));
@@ -52,7 +52,7 @@ export function addEarlierMetrics(registry: Registry): void {
   new Counter({
     registers,
     name: 'larder_stale_answers_total',
-    help: 'This is an older name for the sum of larder_requests_total with the outcome stale.',
+    help: 'An older name for the sum of larder_requests_total with the outcome stale.',
     async collect() {
       const total = await sum('larder_requests_total', { outcome: 'stale' });
       this.reset();

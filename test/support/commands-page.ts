@@ -10,6 +10,22 @@ export function writeCommandsPage(program: Command): string {
   const groups = help.groupItems(commands, commands, (command) => command.helpGroup().replace(/:$/, ''));
   const describeOption = (option: Option): string => item(option.flags, help.optionDescription(option));
 
+  const itemsOf = (command: Command): string[] => {
+    const args = command.registeredArguments.filter(({ description }) => description && description !== PATTERNS);
+    const options = command.options.filter((option) => !option.hidden && option.helpGroupHeading !== SHARED_OPTIONS);
+    return [...args.map((arg) => item(arg.name(), arg.description)), ...options.map(describeOption)];
+  };
+
+  /** If an earlier command has all items of a long list, refers to that command instead of repeating them. */
+  const listItems = (command: Command): string[] => {
+    const items = itemsOf(command);
+    const first = commands.find((other) => items.every((each) => itemsOf(other).includes(each)));
+    if (items.length < 3 || !first || first === command) return items;
+    const others = itemsOf(first).filter((each) => !items.includes(each));
+    const except = others.length > 0 ? `, except ${others.map((each) => /`.*?`/.exec(each)?.[0]).join(', ')}` : '';
+    return [`It takes the arguments and options of ${link(first)}${except}.`];
+  };
+
   const describe = (command: Subcommand): string[] => {
     const { examples, exitsWith1, role } = command.about;
     const usage = [command.name(), command.usage().replace('[options]', '').trim()].join(' ').trim();
@@ -18,13 +34,10 @@ export function writeCommandsPage(program: Command): string {
       ...(role && role !== 'admin' ? [`The role \`${role}\` is enough.`] : []),
       ...(exitsWith1 ? [`Exit code 1: ${exitsWith1}.`] : []),
     ];
-    const args = command.registeredArguments.filter(({ description }) => description && description !== PATTERNS);
-    const options = command.options.filter((option) => !option.hidden && option.helpGroupHeading !== SHARED_OPTIONS);
-    const items = [...args.map((arg) => item(arg.name(), arg.description)), ...options.map(describeOption)];
     return [
       `### ${command.name()}`,
       `\`larder ${usage}\`: ${prose([command.description(), ...facts].join(' '))}`,
-      ['```sh', ...examples, '```', ...items].join('\n'),
+      ['```sh', ...examples, '```', ...listItems(command)].join('\n'),
     ];
   };
 

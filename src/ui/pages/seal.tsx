@@ -10,7 +10,7 @@ export function Seal() {
   return (
     <>
       <h1>Seal</h1>
-      <p class="lead">Seal the mirror for a freeze, or to rehearse an outage.</p>
+      <p class="lead">Seal the mirror for a change freeze, or in a network without internet access.</p>
       <Failure message={error} />
       <div class="panel title">
         <b>{sealed ? 'Sealed: no registry is asked.' : 'Not sealed: registries are asked.'}</b>
