@@ -14,14 +14,15 @@ test('docs/http.md is current; `npm run docs` writes it', async () => {
   const groups = new Map();
   for (const [path, operations] of Object.entries(paths)) {
     for (const [method, { tags, summary, security, deprecated }] of Object.entries(operations)) {
-      const group = deprecated ? 'Deprecated routes' : tags[0];
+      if (deprecated || path.startsWith('/admin/files/')) continue; // the page leaves these to the OpenAPI document
+      const [group] = tags;
       const row = `| \`${method.toUpperCase()} ${path}\` | ${security[0].token[0]} | ${summary} |\n`;
       groups.set(group, (groups.get(group) ?? '') + row);
     }
   }
-  const sections = [...groups]
-    .sort(([a], [b]) => Number(a.startsWith('Deprecated')) - Number(b.startsWith('Deprecated')))
-    .map(([group, rows]) => `\n### ${group}\n\n| request | role | purpose |\n|---|---|---|\n${rows}`);
+  const sections = [...groups].map(
+    ([group, rows]) => `\n### ${group}\n\n| request | role | purpose |\n|---|---|---|\n${rows}`,
+  );
   const [head] = readFileSync(PAGE, 'utf8').split(MARK);
   await expect(head + MARK + sections.join('')).toMatchFileSnapshot(PAGE);
 });

@@ -34,11 +34,12 @@ export function writeCommandsPage(program: Command): string {
       ...(role && role !== 'admin' ? [`The role \`${role}\` is enough.`] : []),
       ...(exitsWith1 ? [`Exit code 1: ${exitsWith1}.`] : []),
     ];
+    const example = examples.join() === `larder ${command.name()}` ? [] : ['```sh', ...examples, '```'];
     return [
       `### ${command.name()}`,
       `\`larder ${usage}\`: ${prose([command.description(), ...facts].join(' '))}`,
-      ['```sh', ...examples, '```', ...listItems(command)].join('\n'),
-    ];
+      [...example, ...listItems(command)].join('\n'),
+    ].filter(Boolean);
   };
 
   const link = (command: Command): string => `[\`${command.name()}\`](#${command.name()})`;
