@@ -96,7 +96,10 @@ export async function createBase(config: Config, logger: Logger, environment: En
     downloads: config.limits.downloads,
     isSealed,
     github: config.github,
-    sharedPauses: new SharedPauses({ files, redis, storeMs: s3.bucket ? timing.statePollMs : 0, logger }),
+    sharedPauses: new SharedPauses(
+      { files, redis, storeMs: s3.bucket ? timing.statePollMs : 0, logger },
+      timing.sharedPausesMs,
+    ),
     network,
     metrics,
     timing,

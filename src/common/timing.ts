@@ -30,6 +30,8 @@ export interface Timing {
   readonly silentGitMs: number;
   /** The longest pause after a 5xx with `Retry-After`. Then a probe finds out whether the host is back. */
   readonly unavailableMs: number;
+  /** How long a request waits for the store or Redis to read or write the pauses that replicas share. */
+  readonly sharedPausesMs: number;
   /** For this long, GitHub may refuse a token that it has just issued to an App. */
   readonly newTokenMs: number;
   /** How long one request waits for the store in total. The rest of the client's timeout is left for the upstream. */
@@ -61,6 +63,7 @@ export const TIMING: Timing = {
   suspectMs: 5_000,
   silentGitMs: 7_000,
   unavailableMs: 30_000,
+  sharedPausesMs: 500,
   newTokenMs: 5_000,
   storeMs: 3_000,
   documentMs: 30_000,

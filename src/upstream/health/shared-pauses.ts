@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { unlessLate } from '../../common/async.ts';
 import { parseDisposable } from '../../common/json.ts';
 import type { Logger } from '../../common/logger.ts';
+import { TIMING } from '../../common/timing.ts';
 import type { Infer } from '../../schemas.ts';
 import { updateText } from '../../storage/file-lock.ts';
 import type { Files } from '../../storage/files.ts';
@@ -13,8 +14,6 @@ import { LONGEST_PAUSE_MS, pauseSchema } from './pause.ts';
 /** Release 0.5 uses these names without `-v2`. It must not read ours, because it applies a pause to all identities. */
 const FILE = 'state/pauses-v2.json';
 const REDIS_KEY = 'larder1:pauses-v2';
-/** How long a request waits for the store or Redis. */
-const WAIT_MS = 500;
 /** How far the clock of another replica may be ahead. */
 const CLOCK_SKEW_MS = 60_000;
 /** Responses to concurrent requests name almost the same end. They count as one pause. */
@@ -51,8 +50,14 @@ export class SharedPauses {
   private writing: Promise<unknown> = Promise.resolve();
   private storeReadAt = Number.NEGATIVE_INFINITY;
 
-  /** @param sharing without it, the pauses stay in this process */
-  constructor(private readonly sharing?: Sharing) {}
+  /**
+   * @param sharing without it, the pauses stay in this process
+   * @param waitMs how long a request waits for the store or Redis
+   */
+  constructor(
+    private readonly sharing?: Sharing,
+    private readonly waitMs: number = TIMING.sharedPausesMs,
+  ) {}
 
   /** Lists the running pauses as of the last `read`, in the order of their ends. */
   list(): PauseRecord[] {
@@ -66,7 +71,7 @@ export class SharedPauses {
 
   /** Reads the pauses that other processes have started and ended. Never rejects. */
   async read(): Promise<void> {
-    if (this.sharing) this.reading ??= unlessLate(WAIT_MS, this.fetch(this.sharing));
+    if (this.sharing) this.reading ??= unlessLate(this.waitMs, this.fetch(this.sharing));
     await this.reading;
   }
 
@@ -80,7 +85,7 @@ export class SharedPauses {
       .catch((error) =>
         this.sharing?.logger.warn('the pause that a host has asked for cannot be stored for other replicas', { error }),
       );
-    await unlessLate(WAIT_MS, this.writing);
+    await unlessLate(this.waitMs, this.writing);
   }
 
   /** Ends the matching pauses at all replicas, and returns them. @throws STORAGE */
@@ -94,7 +99,7 @@ export class SharedPauses {
   }
 
   async close(): Promise<void> {
-    await unlessLate(WAIT_MS, this.writing);
+    await unlessLate(this.waitMs, this.writing);
   }
 
   private async fetch(sharing: Sharing): Promise<void> {

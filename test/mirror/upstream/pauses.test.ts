@@ -19,7 +19,7 @@ const config = {
     namespaces: { ours: { repository: 'https://own.example.test/ours/{name}.git', system: 'aws', anonymous: 'read' } },
   },
 };
-const timing = { probeMs: 20, unavailableMs: 60_000 };
+const timing = { probeMs: 20, unavailableMs: 60_000, sharedPausesMs: 30_000 };
 const first = await startReplica({ registry, config, timing });
 const second = await startInProcess({ registry, config: { ...config, data: first.data }, timing });
 
