@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { beforeAll, expect, inject } from 'vitest';
+import { beforeEach, expect, inject } from 'vitest';
 import type { Larder } from '../support/larder.ts';
 import { startLarder } from '../support/larder.ts';
 import { startNginx } from '../support/nginx.ts';
@@ -16,34 +16,33 @@ const test = testWith('terraform', 'redis-server', 'nginx', 'minio');
 const DOORS = ['host', 'mirror'] as const;
 
 const registry = await startRegistry();
-const redis = await startRedis();
 const s3 = await startS3();
 const host = `localhost:${await freePort()}`;
 const url = `https://${host}`;
 const config = {
-  redis: { url: redis.url },
   s3: s3.settings,
   tls: { mode: 'off', cert: undefined, key: undefined },
   publicUrl: url,
   access: { anonymous: 'none', tokens: [{ name: 'ci', token: 'secret-of-ci' }] }, // so that links have tickets
 };
-const start = () => startLarder({ registry, config, env: s3.env });
 
+let redis: Awaited<ReturnType<typeof startRedis>>;
 let first: Larder, second: Larder;
-beforeAll(async () => {
+beforeEach(async () => {
+  redis = await startRedis();
+  const start = () => startLarder({ registry, config: { ...config, redis: { url: redis.url } }, env: s3.env });
   [first, second] = await Promise.all([start(), start()]);
 });
 
 test('a replica that stops finishes what clients download, and takes nothing new', async () => {
-  const stopping = await start();
   const provider = registry.provider('fleet/slow', { size: 2_000_000 });
   const { name, bytes } = provider.archive();
   const headers = { authorization: 'Bearer secret-of-ci' };
   registry.on(name, over(1_500));
-  const silent = connect(Number(stopping.host.split(':')[1]), '127.0.0.1'); // browsers open connections in advance
-  const reading = await stopping.open(`/providers/${provider}/${name}`, { headers });
-  const stopped = stopping.stop();
-  await expect.poll(() => stopping.get('/healthz').catch(({ code }) => code)).toBe('ECONNREFUSED');
+  const silent = connect(Number(second.host.split(':')[1]), '127.0.0.1'); // browsers open connections in advance
+  const reading = await second.open(`/providers/${provider}/${name}`, { headers });
+  const stopped = second.stop();
+  await expect.poll(() => second.get('/healthz').catch(({ code }) => code)).toBe('ECONNREFUSED');
   expect(Buffer.concat(await reading.toArray()).equals(bytes)).toBe(true);
   expect(await stopped).toBe(0);
   silent.destroy();
@@ -68,7 +67,6 @@ test('replicas without a common disk have one store', async () => {
   await expect.poll(() => first.admin('GET', '/seal')).toMatchObject({ sealed: false });
 });
 
-// The last test, because replicas that it restarts end with it.
 test('clients notice nothing while replicas restart one after the other and Redis is lost', {
   timeout: 300_000,
 }, async () => {

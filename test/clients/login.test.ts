@@ -49,7 +49,7 @@ test('an operator signs in once for all tabs, creates a token, revokes it and si
 
   await tab.getByRole('button', { name: 'Sign out' }).click();
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
-  expect(await page.context().cookies(`${publicUrl}/admin/whoami`)).not.toContainEqual(session);
+  await expect.poll(() => page.context().cookies(`${publicUrl}/admin/whoami`)).not.toContainEqual(session);
   await expect.poll(async () => (await second.get('/admin/status', { headers: withKey })).status).toBe(401);
 });
 
@@ -96,7 +96,7 @@ testWith('chromium', 'nginx')('a sign-in lasts below a path, while the replicas 
   expect(await page.context().cookies()).toMatchObject([{ path: '/tools/larder/admin' }]);
   await tab.getByRole('button', { name: 'Sign out' }).click();
   await page.getByRole('heading', { name: 'Sign in' }).waitFor();
-  expect(await page.context().cookies()).toEqual([]);
+  await expect.poll(() => page.context().cookies()).toEqual([]);
 });
 
 test('larder login signs commands in through the browser, and logout revokes their token', async () => {

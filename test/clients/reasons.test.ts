@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { dayPattern } from '../support/dates.ts';
 import { startLarder } from '../support/larder.ts';
 import { startRegistry, status } from '../support/registry.ts';
 import { testWith } from '../support/resources.ts';
@@ -23,8 +24,7 @@ test('clients show which versions are held back', async () => {
   await larder.get(`/providers/${provider}/index.json`);
   registry.provider('acme/new', { versions: ['1.0.0', '1.1.0', '1.2.0'] });
   const { output } = await init({ door: 'host', larder, providers: [provider] });
-  const date = new Date(Date.now() + 86_400_000).toISOString().slice(0, 10);
-  expect(output.replaceAll(/\s+/g, ' ')).toContain(
-    `This mirror does not offer 1.1.0, 1.2.0 (new and held back until ${date}).`,
+  expect(output.replaceAll(/\s+/g, ' ')).toMatch(
+    new RegExp(`This mirror does not offer 1.1.0, 1.2.0 \\(new and held back until ${dayPattern(1)}\\)\\.`),
   );
 });

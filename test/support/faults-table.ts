@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, expect, inject, vi } from 'vitest';
+import { TIMING } from '../../src/common/timing.ts';
 import { GitRepositories } from './git-host.ts';
 import type { Larder, LarderOptions } from './larder.ts';
 import { cutAfter, type Handler, type Match, type Registry, startRegistry, status, wrongBit } from './registry.ts';
@@ -169,10 +170,26 @@ function patienceMs(door: Door, promised: string, { deadlineMs = 8_000, isPatien
   return isFile(door) ? 18_000 : 10_000;
 }
 
+/**
+ * Resolves when Larder has had this long for a request that was just sent. A busy machine takes seconds to deliver dozens
+ * of requests and their responses. That time does not count: a health check queues behind them at each end of the wait.
+ */
+async function outwait(larder: Larder, ms: number, signal: AbortSignal): Promise<string> {
+  await larder.get('/healthz');
+  await delay(ms, undefined, { signal });
+  await larder.get('/healthz');
+  return 'wait';
+}
+
 /** Returns the answer in the words of the table. A registry without a fault may be slow, so `ok` may have a warning. */
 async function ask(larder: Larder, door: Door, promised = 'ok', waits: Waits = {}): Promise<string> {
   const asking = larder.get(door.path).catch(({ message }) => (message === 'aborted' ? 'cut' : `${message}`));
-  const answer = await Promise.race([asking, delay(patienceMs(door, promised, waits), 'wait', { ref: false })]);
+  const ms = patienceMs(door, promised, waits);
+  const ended = new AbortController();
+  const { signal } = ended;
+  const isDeadline = promised !== 'wait' && !waits.isPatient;
+  const waiting = isDeadline ? outwait(larder, ms, signal) : delay(ms, 'wait', { signal });
+  const answer = await Promise.race([asking, waiting]).finally(() => ended.abort());
   if (typeof answer === 'string') return answer;
   const { status, headers, body } = answer;
   const culprit = status === 500 ? /storage failed/ : /(?:registry|files)\.example\.test|hashicorp\.com|opentofu\.org/;
@@ -239,7 +256,7 @@ export async function prepareFaults(create: (port: number, options: LarderOption
   async function expectPromised(fault: string, registry = registries[0], waits: Waits = {}): Promise<void> {
     const limits = waits.deadlineMs && { metadataDeadline: `${waits.deadlineMs}ms` };
     const env = await preventConnections(fault);
-    const timing = waits.isPatient ? { slowMs: 7_000 } : {};
+    const timing = { slowMs: waits.isPatient ? 7_000 : TIMING.slowMs };
     const larder = create(await freePort(), { registry, config: { ...config, limits }, env, timing });
     await startOnCopy(larder);
     const repair = registry.on(partOf(fault), FAULTS[fault]);

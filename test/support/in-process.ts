@@ -23,11 +23,13 @@ import { atEnd, freePort } from './resources.ts';
 const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../../package.json'), 'utf8'));
 
 /**
- * Probes and retries come sooner than in the program. `slowMs` and `incompleteMs` stay, because they decide what a client
- * gets, and a busy machine must not change that. A test that has to outlast them passes shorter ones.
+ * Probes and retries come sooner than in the program. `slowMs` and `incompleteMs` decide what a client gets, and a busy
+ * machine must not change that. So a host is not slow before it counts as silent, and `incompleteMs` stays. A test that
+ * has to outlast them passes shorter ones.
  */
 const QUICK: Timing = {
   ...TIMING,
+  slowMs: TIMING.silentMs,
   listingMs: 1_000,
   countsMs: 500,
   probeMs: 300,

@@ -54,7 +54,9 @@ test('an init that succeeded before an outage succeeds during it, whoever has se
   const during = await run();
   expect(during.exitCode).toBe(0);
   expect(during.lock).toEqual(before.lock);
-  expect(registry.requests.length - asked, 'not each list is asked for').toBeLessThan(8);
+  // Probes and overdue requests repeat a path for as long as init takes, so each path counts once.
+  const paths = new Set(registry.requests.slice(asked).map(({ path }) => path));
+  expect(paths.size, 'not each list is asked for').toBeLessThan(providers.length + modules.length);
   await expect.poll(async () => (await larder.admin('GET', '/status')).warnings.join()).toContain('terraform.io');
 
   repair();

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { IssuedTokens } from '../../../src/policy/identity/issued-tokens.ts';
 import { DiskFiles } from '../../../src/storage/files.ts';
 import { startReplica } from '../../support/in-process.ts';
@@ -49,12 +49,15 @@ test('a created token works at once at every replica, expires with its links, an
   const { exitCode, output } = await first.command(['create-token', 'bot', '--address', '*/acme/*']);
   expect(exitCode, output).toBe(0);
   expect(output).toMatch(/^larder_[\w-]{43}\nlarder: the token expires on .*\n$/);
-  const { token } = await first.admin('POST', '/tokens', { name: 'brief', lifetime: '2s' });
+  const { token } = await first.admin('POST', '/tokens', { name: 'brief', lifetime: '2m' });
   const headers = { authorization: `Bearer ${token}` };
   const { archives } = (await second.get(`/providers/${widget}/1.0.0.json`, { headers })).json();
   const link = archives.linux_amd64.url.replace('../../../..', '');
   expect((await first.get(link)).status).toBe(200);
-  await expect.poll(() => statusesOf(token)).toEqual([401, 401]);
+  const { now } = Date;
+  const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() + 120_000);
+  onTestFinished(() => clock.mockRestore());
+  expect(await statusesOf(token)).toEqual([401, 401]);
   expect((await first.get(link)).status).toBe(403);
   expect(await statusesOf(output.split('\n')[0])).toEqual([200, 200]);
 

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { inject, test } from 'vitest';
+import { TIMING } from '../../../src/common/timing.ts';
 import { GitRepositories } from '../../support/git-host.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
@@ -14,7 +15,7 @@ atEnd(() => repositories.remove());
 registry.on('.git/', repositories.serve);
 const ca = join(inject('identity'), 'ca.pem');
 const git = Object.fromEntries(['git', 'busy', 'silent'].map((name) => [`${name}.example.test`, { ca }]));
-const timing = { suspectMs: 1_500, silentGitMs: 3_000 };
+const timing = { slowMs: TIMING.slowMs, suspectMs: 1_500, silentGitMs: 3_000 };
 const start = () => startInProcess({ registry, config: { git, freshness: { versions: '0s' } }, timing });
 const [larder, forModules] = await Promise.all([start(), start()]);
 

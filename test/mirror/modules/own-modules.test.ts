@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { parse } from 'yaml';
+import { TIMING } from '../../../src/common/timing.ts';
 import { movedTo } from '../../support/git-host.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import {
@@ -427,7 +428,7 @@ test('doctor counts the tags that fit, looks for the directory in the newest one
 });
 
 test('while the git host never answers, it counts as in trouble, and known lists and their packages are served', async () => {
-  const timing = { suspectMs: 1_500, silentGitMs: 3_000 };
+  const timing = { slowMs: TIMING.slowMs, suspectMs: 1_500, silentGitMs: 3_000 };
   const larder = await startOwn({ freshness: { versions: '0s' } }, undefined, { timing });
   release('silent', 'v1.0.0');
   repositories.commit(MONOREPO, { 'modules/queue/main.tf': '# queue' }, 'modules/queue/v1.0.0');

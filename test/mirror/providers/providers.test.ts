@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { expect, inject, test } from 'vitest';
+import { dayPattern } from '../../support/dates.ts';
 import { gaps, warm } from '../../support/freeze.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import { type Handler, type PublishedProvider, startRegistry, status, wrongBit } from '../../support/registry.ts';
@@ -393,7 +394,6 @@ test('with a cooldown all protocols hold a new version back until it is old enou
   const { name } = provider.archive('1.1.0');
   expect(await offered()).toEqual([['1.0.0'], ['1.0.0'], ['1.0.0']]);
   expect((await careful.get(mirror(provider, '1.1.0.json'))).json()).toEqual({ archives: {} });
-  const date = new Date(Date.now() + 86_400_000).toISOString().slice(0, 10);
   for (const path of [
     mirror(provider, name),
     door(provider, '1.1.0/download/linux/amd64'),
@@ -402,7 +402,7 @@ test('with a cooldown all protocols hold a new version back until it is old enou
   ]) {
     const answer = await careful.get(path);
     expect(answer.status).toBe(404);
-    expect(answer.json().errors[0]).toContain(`held back until ${date}`);
+    expect(answer.json().errors[0]).toMatch(new RegExp(`held back until ${dayPattern(1)}`));
   }
   for (const address of [`providers/${provider}`, `modules/${host}/acme/new/aws`]) {
     const record = join(careful.data, address, 'first-seen.json');

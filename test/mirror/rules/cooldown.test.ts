@@ -3,6 +3,7 @@
 import { readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { dayPattern } from '../../support/dates.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import { startRegistry, status } from '../../support/registry.ts';
 import { installProvider } from '../../support/requests-of-init.ts';
@@ -13,7 +14,6 @@ const OPENTOFU = 'registry.opentofu.org';
 const PRIVATE = 'registry.example.test';
 const DAY_MS = 86_400_000;
 const daysAgo = (days) => new Date(Date.now() - days * DAY_MS);
-const dayIn = (days) => daysAgo(-days).toISOString().slice(0, 10);
 
 const registry = await startRegistry();
 const location = registry.serve('https://files.example.test/net.zip', zip({ 'main.tf': '' }));
@@ -48,8 +48,8 @@ test.for([TERRAFORM, OPENTOFU])('at %s, the first list has its dates of publicat
   expect(await installProvider(larder, name)).toBe('1.0.0');
   const { warnings } = (await larder.get(`/registry/${host}/v1/providers/acme/first/versions`)).json();
   expect(warnings).toEqual([
-    expect.stringMatching(`1.1.0 .*${dayIn(2)}`),
-    expect.stringMatching(`1.2.0 .*${dayIn(7)}`),
+    expect.stringMatching(`1.1.0 .*${dayPattern(2)}`),
+    expect.stringMatching(`1.2.0 .*${dayPattern(7)}`),
   ]);
   expect(registry.count(datesOf('first')) - before).toBe(2); // once for the provider, once for the module
   expect(registry.requests.filter(({ host, authorization }) => host === 'api.opentofu.org' && authorization)).toEqual(
@@ -80,8 +80,8 @@ test('a version without a usable date is held back, and is offered once its date
   expect(await offered(name)).toEqual(['1.0.0']);
   const { warnings } = (await larder.get(`/registry/${OPENTOFU}/v1/providers/acme/odd/versions`)).json();
   expect(warnings).toEqual([
-    expect.stringContaining(`1.1.0, 1.2.0, 1.4.0 (held back until ${dayIn(7)}, because no date`),
-    expect.stringContaining(`1.3.0 (new and held back until ${dayIn(7)}`),
+    expect.stringMatching(`1.1.0, 1.2.0, 1.4.0 \\(held back until ${dayPattern(7)}, because no date`),
+    expect.stringMatching(`1.3.0 \\(new and held back until ${dayPattern(7)}`),
   ]);
   publish(name, versions);
   await expect.poll(() => offered(name)).toEqual(versions);
@@ -90,11 +90,11 @@ test('a version without a usable date is held back, and is offered once its date
 test('a provider that the API for dates does not know is held back, but not called new', async () => {
   registry.on(datesOf('typo'), status(404));
   expect(await offered(`${publish(`${OPENTOFU}/acme/typo`, ['1.0.0'])}`)).toEqual([]);
-  const reason = `held back until ${dayIn(7)}, because no date of publication could be read`;
+  const reason = `held back until ${dayPattern(7)}, because no date of publication could be read`;
   const { warnings } = (await larder.get(`/registry/${OPENTOFU}/v1/providers/acme/typo/versions`)).json();
-  expect(warnings).toEqual([`This mirror does not offer 1.0.0 (${reason}).`]);
+  expect(warnings).toEqual([expect.stringMatching(`^This mirror does not offer 1.0.0 \\(${reason}\\)\\.$`)]);
   const location = await larder.get(`/registry/${OPENTOFU}/v1/modules/acme/typo/aws/1.0.0/download`);
-  expect(`${location.body}`).toContain(`1.0.0 is ${reason}`);
+  expect(`${location.body}`).toMatch(new RegExp(`1.0.0 is ${reason}`));
 });
 
 test("allow takes a module's source with the hostname of the mirror", async () => {

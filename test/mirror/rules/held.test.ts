@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { GitHub, toolSettings } from '../../support/github.ts';
 import { startInProcess } from '../../support/in-process.ts';
+import type { Larder } from '../../support/larder.ts';
 import { startRegistry, status } from '../../support/registry.ts';
 
 const DAY_MS = 86_400_000;
@@ -15,23 +16,32 @@ const source = 'https://files.example.test/net.zip';
 const module = registry.module('Acme/net/aws', { '1.0.0': source, '2.0.0': source }, published);
 await github.tool('tflint', '2.0.0', { published: yesterday });
 const tool = 'github.com/terraform-linters/tflint';
-const larder = await startInProcess({
-  registry,
-  config: {
-    cooldown: { default: '7d', patterns: [{ address: tool, age: '3d' }] },
-    tools: toolSettings(['tflint']),
-    freshness: { versions: '0s' },
-    upstreams: { hosts: { 'registry.example.test': { credentials: { forward: true } } } },
-  },
+
+let larder: Larder;
+beforeEach(async () => {
+  larder = await startInProcess({
+    registry,
+    config: {
+      cooldown: { default: '7d', patterns: [{ address: tool, age: '3d' }] },
+      tools: toolSettings(['tflint']),
+      freshness: { versions: '0s' },
+      upstreams: { hosts: { 'registry.example.test': { credentials: { forward: true } } } },
+    },
+  });
 });
 const readHeld = () => larder.admin('GET', '/held');
 
-test('lists what is held back of every kind, and until when, also after a restart', async () => {
-  expect(await readHeld()).toMatchObject({ held: [], unchecked: [] });
+/** Requests the list of each kind, and blocks one of the new versions. */
+async function listAndBlock(): Promise<void> {
   await larder.get(`/providers/${provider}/index.json`);
   await larder.get(`/registry/${module.replace('/', '/v1/modules/')}/versions`);
   await larder.admin('GET', `/versions?address=${tool}`); // no client has requested this list
   await larder.admin('PUT', '/blocks', { patterns: [`${provider} 3.0.0`], reason: 'it stays refused afterwards' });
+}
+
+test('lists what is held back of every kind, and until when, also after a restart', async () => {
+  expect(await readHeld()).toMatchObject({ held: [], unchecked: [] });
+  await listAndBlock();
   await larder.restart();
   expect(await readHeld()).toEqual({
     rules: [
@@ -48,6 +58,7 @@ test('lists what is held back of every kind, and until when, also after a restar
 });
 
 test('leaves out a version that was let in, and names an address whose registry fails', async () => {
+  await listAndBlock();
   await larder.admin('PUT', '/allowed', { patterns: [`${tool} 2.0.0`] });
   registry.on('/acme/widget/versions', status(500));
   const { held, unchecked } = await readHeld();
@@ -64,6 +75,7 @@ test("names an address that its registry shows only with a client's token", asyn
 });
 
 test('a sealed mirror says that it is sealed, and sends no request', async () => {
+  await listAndBlock();
   await larder.admin('PUT', '/seal', { sealed: true });
   const requests = registry.count('/net/aws/versions');
   expect(await readHeld()).toMatchObject({ sealed: true, held: [] });

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { expect, test, vi } from 'vitest';
+import { TIMING } from '../../../src/common/timing.ts';
 import { RequestStore } from '../../../src/mirror/request-store.ts';
 import { GitHub, toolSettings } from '../../support/github.ts';
 import { startInProcess } from '../../support/in-process.ts';
@@ -18,7 +19,7 @@ const start = (versions: string) =>
       freshness: { versions, packages: '0s' },
       limits: { metadataDeadline: '4s' },
     },
-    timing: { incompleteMs: 300, suspectMs: 1_500, documentMs: 6_000 },
+    timing: { incompleteMs: 300, slowMs: TIMING.slowMs, suspectMs: 1_500, documentMs: 6_000 },
   });
 const readList = async (larder: Larder, repository: string) =>
   `${(await larder.get(`/tools/github.com/${repository}/releases/download/`)).body}`;

@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { TIMING } from '../../../src/common/timing.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
 import { type Handler, over, startRegistry } from '../../support/registry.ts';
@@ -110,7 +111,8 @@ test('the next step of a client is begun early, and dropped when only a bot has 
 });
 
 test('the status names a registry that is silent, before a request to it has failed', async () => {
-  const larder = await startInProcess({ registry, config: { freshness: { versions: '0s' } } });
+  const timing = { slowMs: TIMING.slowMs };
+  const larder = await startInProcess({ registry, config: { freshness: { versions: '0s' } }, timing });
   const module = publishModule('acme/unfailed/aws', ['1.0.0']);
   await versionsOf(larder, module);
   registry.on('registry.terraform.io', silent);

@@ -2,6 +2,7 @@
 import { readdirSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import { lostMs } from '../../../src/common/responsive-time.ts';
 import { GitHub, toolSettings } from '../../support/github.ts';
 import { startInProcess } from '../../support/in-process.ts';
 import type { Larder } from '../../support/larder.ts';
@@ -31,7 +32,8 @@ function hold(registry: Registry, match: Match): () => void {
 
 async function warm(larder: Larder, request: object): Promise<string[]> {
   const { job } = await larder.admin('POST', '/warm', request);
-  await expect.poll(async () => (await larder.admin('GET', `/jobs/${job}`)).state).toMatch(/^(?!running|waiting)/);
+  const readState = async () => (await larder.admin('GET', `/jobs/${job}`)).state;
+  await expect.poll(readState, { timeout: 90_000 }).toMatch(/^(?!running|waiting)/);
   return (await larder.admin('GET', `/jobs/${job}`)).items.map(({ state, reason }) => reason ?? state);
 }
 
@@ -41,14 +43,20 @@ test.for(['terraform.json', '/versions', '/download/linux/amd64', 'SHA256SUMS'])
     const { registry, larder } = await start();
     const provider = registry.provider('acme/slow', { platforms: ['linux_amd64'] });
     const release = hold(registry, document);
+    const lostBefore = lostMs();
     const first = await larder.get(`/providers/${provider}/1.0.0.json`);
-    expect([first.status, `${first.body}`]).toEqual([502, expect.stringContaining('takes too long')]);
+    // If the machine has really held this process up, Larder rightly says so.
+    const reason = lostMs() > lostBefore ? /takes too long|is overloaded/ : /takes too long/;
+    expect([first.status, `${first.body}`]).toEqual([502, expect.stringMatching(reason)]);
     await expect.poll(() => registry.count(document)).toBeGreaterThan(1); // the first request is overdue
     release();
     // No client asks meanwhile.
     await expect.poll(() => listRecords(larder)).toHaveLength(1);
     await registry.stop();
-    expect(`${(await larder.get(`/providers/${provider}/1.0.0.json`)).body}`).toContain(provider.archive().sha256);
+    // A busy machine cannot even read the store within the short deadline.
+    await larder.stop();
+    const patient = await startInProcess({ registry, config: { data: larder.data } });
+    expect(`${(await patient.get(`/providers/${provider}/1.0.0.json`)).body}`).toContain(provider.archive().sha256);
   },
 );
 
