@@ -114,11 +114,13 @@ test('each job is logged when it has succeeded, has failed or is cancelled', asy
   const { job } = await larder.admin('POST', '/warm', { providers: [`${registry.provider('acme/held')}`] });
   for (let count = 0; count < 2; count += 1) await larder.admin('POST', `/jobs/${job}/cancel`);
   release();
-  expect([good.id, bad.id, job].flatMap((id) => linesOf('a job ended', id))).toMatchObject([
-    { level: 'info', outcome: 'succeeded', name: 'acme/good 1.0.0', stored: 1, failures: 0, ms },
-    { level: 'warn', outcome: 'failed', failures: 1, error: expect.stringMatching(/acme\/typo.*404/) },
-    { level: 'info', outcome: 'cancelled' },
-  ]);
+  await expect
+    .poll(() => [good.id, bad.id, job].flatMap((id) => linesOf('a job ended', id)))
+    .toMatchObject([
+      { level: 'info', outcome: 'succeeded', name: 'acme/good 1.0.0', stored: 1, failures: 0, ms },
+      { level: 'warn', outcome: 'failed', failures: 1, error: expect.stringMatching(/acme\/typo.*404/) },
+      { level: 'info', outcome: 'cancelled' },
+    ]);
 });
 
 test('a failed schedule shows in the status and the metrics until a run succeeds', async () => {
