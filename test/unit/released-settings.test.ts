@@ -24,11 +24,17 @@ function expectAccepted(examples: readonly string[]): void {
   for (const example of examples) expect.soft(() => load(example), example).not.toThrow();
 }
 
-test.for(['0.1-default', '0.1-examples', '0.2-default', '0.2-examples', '0.3-default', '0.4-default', '0.5-default'])(
-  'the settings of %s are accepted',
-  (name) => {
-    expectAccepted(
-      readFileSync(join(import.meta.dirname, `../upgrade/fixtures/settings/${name}.yaml`), 'utf8').split(/^---\n/m),
-    );
-  },
-);
+test.for([
+  '0.1-default',
+  '0.1-examples',
+  '0.2-default',
+  '0.2-examples',
+  '0.3-default',
+  '0.4-default',
+  '0.5-default',
+  '0.6-default',
+])('the settings of %s are accepted', (name) => {
+  expectAccepted(
+    readFileSync(join(import.meta.dirname, `../upgrade/fixtures/settings/${name}.yaml`), 'utf8').split(/^---\n/m),
+  );
+});

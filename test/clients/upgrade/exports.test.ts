@@ -1,16 +1,17 @@
 import { appendFileSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, vi } from 'vitest';
+import { expect } from 'vitest';
 import { hashBytes } from '../../../src/transfer/manifest.ts';
 import { type Larder, startLarder } from '../../support/larder.ts';
 import { startRegistry } from '../../support/registry.ts';
 import { testWith } from '../../support/resources.ts';
 import { startS3 } from '../../support/s3.ts';
-import { BLOCK, CLI_ARCHIVE, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
+import { BLOCK, CLI_ARCHIVE, OWN_PROVIDER_SETTINGS, REPOSITORY } from '../../upgrade/fixtures/contents.ts';
 import {
   clone,
   expectInit,
   expectOwnAndTools,
+  expectOwnProvider,
   expectWithdrawnAndMoved,
   HOSTS,
   OWN_AND_TOOLS,
@@ -18,7 +19,6 @@ import {
 } from '../../upgrade/fixtures/open.ts';
 
 const test = testWith('terraform', 'minio');
-vi.setConfig({ testTimeout: 60_000 });
 
 const GADGET = 'registry.terraform.io/acme/gadget/terraform-provider-gadget_1.0.0';
 const PACKAGE = 'modules/registry.terraform.io/acme/net/aws/1.0.0.tar.gz';
@@ -83,6 +83,18 @@ test('an export of 0.5 is imported with all that, and with its withdrawn release
   await expectWithdrawnAndMoved(larder);
   expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
   expect(await larder.command(['block'])).toEqual({ exitCode: 0, output: expect.stringContaining(BLOCK.reason) });
+});
+
+test('an export of 0.6 is imported with all that, and with its own provider', async () => {
+  const root = unpack('0.6-disk');
+  const clis = { 'get.opentofu.org': { key: join(root, 'key.asc') } };
+  const larder = await startSealed({ ...OWN_AND_TOOLS, ...OWN_PROVIDER_SETTINGS, clis });
+  const imported = await larder.command(['import', join(root, 'export')]);
+  expect(imported).toEqual({ exitCode: 0, output: expect.stringMatching(/^20 imported$/m) });
+  await Promise.all([expectInit(larder, root), expectOwnProvider(larder, root), expectOwnAndTools(larder, root)]);
+  await expectWithdrawnAndMoved(larder);
+  expect(await clone(larder, REPOSITORY)).toEqual(['leaf.tf']);
+  expect((await larder.admin('GET', '/blocks')).blocks).toContainEqual(expect.objectContaining(BLOCK));
 });
 
 test('the manifest of 0.1 tells what is lost or changed, and nothing is exported into its directory', async () => {

@@ -23,7 +23,9 @@ import {
   CLI_ARCHIVE,
   ISSUER,
   OLD_VERSIONS,
+  OWN_PROVIDER_SETTINGS,
   PINS,
+  PUBLISH_GRANT,
   REFRESH_GRANT,
   REPOSITORY,
   TOKEN_GRANT,
@@ -33,6 +35,7 @@ import {
   clone,
   expectInit,
   expectOwnAndTools,
+  expectOwnProvider,
   expectWithdrawnAndMoved,
   type Fixture,
   fillBucket,
@@ -159,13 +162,15 @@ test.for(['0.3-disk', '0.3-bucket'] as const)('%s opens with its block, token an
   expect([client.name, listed]).toMatchObject([TOKEN_GRANT.name, [TOKEN_GRANT]]);
 });
 
-const SINCE_04 = ['0.4-disk', '0.4-bucket', '0.5-disk', '0.5-bucket'] as const;
+const SINCE_06 = ['0.6-disk', '0.6-bucket'] as const;
+const SINCE_05 = ['0.5-disk', '0.5-bucket', ...SINCE_06] as const;
+const SINCE_04 = ['0.4-disk', '0.4-bucket', ...SINCE_05] as const;
 
 test.for(SINCE_04)('%s opens with its own modules, bindings and tools', async (name) => {
   const store = await open(name);
   rmSync(join(store.data, 'git'), { recursive: true }); // so that the bundle is read
   const clis = { 'get.opentofu.org': { key: join(store.root, 'key.asc') } };
-  const larder = await store.serve({ ...OWN_AND_TOOLS, clis });
+  const larder = await store.serve({ ...OWN_AND_TOOLS, ...(name >= '0.6' && OWN_PROVIDER_SETTINGS), clis });
   await expectWhole(larder, store, PINS, ['first list']);
   await expectOwnAndTools(larder, store.root);
   expect((await larder.get(CLI_ARCHIVE)).status).toBe(200);
@@ -185,35 +190,44 @@ test.for(SINCE_04)('%s opens with its own modules, bindings and tools', async (n
   const now = vi.spyOn(Date, 'now').mockReturnValue(Date.parse(JSON.parse(text)[0].createdAt));
   const listed = await new IssuedTokens(openStore(copy)).list().finally(() => now.mockRestore());
   expect(listed.slice(-2)).toMatchObject([REFRESH_GRANT, TOKEN_GRANT]);
-  expect(listed).toHaveLength(name.startsWith('0.4') ? 2 : 3);
+  expect(listed).toHaveLength({ '0.4': 2, '0.5': 3, '0.6': 4 }[name.slice(0, 3)]);
 });
 
-test.for(['0.5-disk', '0.5-bucket'] as const)(
-  '%s opens with its job tokens, roles, counts and notes on tools',
-  async (name) => {
-    const { root, config } = await open(name);
-    const { createdAt, warm, job, revokedJob } = JSON.parse(readFileSync(join(root, 'secrets.json'), 'utf8'));
-    // Tokens and counts expire, so Larder runs in this process, on the day of their creation.
-    vi.useFakeTimers({ toFake: ['Date'], now: createdAt + 60_000, shouldAdvanceTime: true });
-    atEnd(() => void vi.useRealTimers());
-    const access = { ...OWN_AND_TOOLS.access, issuers: [ISSUER] };
-    const larder = await startInProcess({ registry, config: { ...config, ...OWN_AND_TOOLS, access }, env: s3.env });
+test.for(SINCE_05)('%s opens with its job tokens, roles, counts and notes on tools', async (name) => {
+  const { root, config } = await open(name);
+  const { createdAt, warm, job, revokedJob } = JSON.parse(readFileSync(join(root, 'secrets.json'), 'utf8'));
+  // Tokens and counts expire, so Larder runs in this process, on the day of their creation.
+  vi.useFakeTimers({ toFake: ['Date'], now: createdAt + 60_000, shouldAdvanceTime: true });
+  atEnd(() => void vi.useRealTimers());
+  const access = { ...OWN_AND_TOOLS.access, issuers: [ISSUER] };
+  const larder = await startInProcess({ registry, config: { ...config, ...OWN_AND_TOOLS, access }, env: s3.env });
 
-    expect((await larder.admin('GET', '/tokens')).tokens).toContainEqual(
-      expect.objectContaining({ ...WARM_GRANT, lastUsedAt: expect.any(String) }),
-    );
-    expect(JSON.stringify(await larder.admin('GET', '/usage'))).toContain(WARM_GRANT.name);
-    expect(JSON.stringify(await larder.admin('GET', '/overview'))).toContain('acme/widget');
+  expect((await larder.admin('GET', '/tokens')).tokens).toContainEqual(
+    expect.objectContaining({ ...WARM_GRANT, lastUsedAt: expect.any(String) }),
+  );
+  expect(JSON.stringify(await larder.admin('GET', '/usage'))).toContain(WARM_GRANT.name);
+  expect(JSON.stringify(await larder.admin('GET', '/overview'))).toContain('acme/widget');
 
-    const whoami = async (token: string) =>
-      (await larder.get('/admin/whoami', { headers: { authorization: `Bearer ${token}` } })).json();
-    expect(await whoami(warm)).toMatchObject({ name: WARM_GRANT.name });
-    expect(await whoami(job)).toMatchObject({ name: 'ci:acme/app' });
-    expect(await whoami(revokedJob)).toMatchObject({ errors: ["the job's token has been revoked"] });
-    await expectWithdrawnAndMoved(larder);
-    expect(larder.output()).not.toMatch(/damaged|upgrading/);
-  },
-);
+  const whoami = async (token: string) =>
+    (await larder.get('/admin/whoami', { headers: { authorization: `Bearer ${token}` } })).json();
+  expect(await whoami(warm)).toMatchObject({ name: WARM_GRANT.name });
+  expect(await whoami(job)).toMatchObject({ name: 'ci:acme/app' });
+  expect(await whoami(revokedJob)).toMatchObject({ errors: ["the job's token has been revoked"] });
+  await expectWithdrawnAndMoved(larder);
+  expect(larder.output()).not.toMatch(/damaged|upgrading/);
+});
+
+test.for(SINCE_06)('%s opens with its own provider and the role publish', async (name) => {
+  const { root, config } = await open(name);
+  const { createdAt } = JSON.parse(readFileSync(join(root, 'secrets.json'), 'utf8'));
+  // The token expires, so Larder runs on the day of its creation.
+  vi.useFakeTimers({ toFake: ['Date'], now: createdAt + 60_000, shouldAdvanceTime: true });
+  atEnd(() => void vi.useRealTimers());
+  const settings = { ...config, ...OWN_AND_TOOLS, ...OWN_PROVIDER_SETTINGS };
+  const larder = await startInProcess({ registry, config: settings, env: s3.env });
+  await expectOwnProvider(larder, root);
+  expect((await larder.admin('GET', '/tokens')).tokens).toContainEqual(expect.objectContaining(PUBLISH_GRANT));
+});
 
 test('the last use in 0.1 counts until the next one', async () => {
   const store = await open('0.1-disk');
