@@ -4,7 +4,6 @@ import { blockRoutes } from './blocks.ts';
 import { browseRoutes } from './browse.ts';
 import { heldRoutes } from './held.ts';
 import { jobRoutes } from './jobs.ts';
-import { needsRoutes } from './needs.ts';
 import type { AdminParts } from './parts.ts';
 import { pinRoutes } from './pins.ts';
 import { sealRoutes } from './seal.ts';
@@ -12,11 +11,12 @@ import { statusRoutes } from './status.ts';
 import { storeRoutes } from './store.ts';
 import { tokenRoutes } from './tokens.ts';
 import { usageRoutes } from './usage.ts';
+import { warmRoutes } from './warm.ts';
 
 /** Lists the routes of the admin API, in the order of the OpenAPI document. `upgrade/` adds those of earlier releases. */
 export function listAdminRoutes(parts: AdminParts): Route[] {
   const groups: Record<string, Route[]> = {
-    'Warming and jobs': [...needsRoutes(parts), ...jobRoutes(parts)],
+    'Warming and jobs': [...warmRoutes(parts), ...jobRoutes(parts)],
     Status: [...statusRoutes(parts), ...usageRoutes(parts)],
     'The cache': [...storeRoutes(parts), ...pinRoutes(parts), ...sealRoutes(parts)],
     Browsing: browseRoutes(parts),

@@ -31,7 +31,7 @@ const lockRequest = lockOptionsSchema.extend({
   files: z.tuple([z.strictObject({ path: z.string(), text: z.string() })]),
 });
 
-export function needsRoutes({ jobs, mirrors, catalog, workers, config, isSealed }: AdminParts): Route[] {
+export function warmRoutes({ jobs, mirrors, catalog, workers, config, isSealed }: AdminParts): Route[] {
   const queue = bulkhead(CONCURRENT_CHECKS, Number.POSITIVE_INFINITY);
   const operatorMirror = mirrors.for(OPERATOR);
   return [
