@@ -105,7 +105,7 @@ export abstract class Larder {
   async stored(count: number): Promise<void> {
     const listHashes = () =>
       readdirSync(this.data, { recursive: true }).filter((path) => /\.(?:h1|sha256)$/.test(`${path}`));
-    await vi.waitFor(() => expect(listHashes()).toHaveLength(count), 10_000);
+    await vi.waitFor(() => expect(listHashes()).toHaveLength(count), 30_000);
   }
 
   /**

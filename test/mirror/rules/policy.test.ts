@@ -141,6 +141,7 @@ test('the table has a row for every route of every protocol', () => {
     config,
     catalog: new EventEmitter(),
     upstreamClient: createUpstreamClient(),
+    ownNamespaces: {},
     scratch: '',
     createLocalCache() {},
   });

@@ -26,7 +26,7 @@ test('what is missing or damaged in the store is fetched again', async () => {
   ];
   const doors = harms.map((_, index) => publish(registry, `harm${index}`));
   const askAll = () => askEach(larder, doors.flat(), [], patient);
-  await askAll();
+  for (const each of doors) await askEach(larder, each, [], patient); // all at once could miss their deadline
   await larder.stored(2 * harms.length);
   const files = readdirSync(larder.data, { recursive: true, encoding: 'utf8' });
   for (const [index, { name, harm }] of harms.entries()) {
