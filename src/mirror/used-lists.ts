@@ -20,7 +20,7 @@ const useSchema = z.object({
 });
 export type ListUse = z.infer<typeof useSchema>;
 
-/** Counts the requests for each list of versions. Replicas share the counts through `Documents`. */
+/** Counts the requests for each list of versions. Replicas share the counts through `MetadataStore`. */
 export class UsedLists {
   /** By address. */
   private readonly uses = new Map<string, ListUse>();
