@@ -2,6 +2,7 @@ import { Router } from 'express';
 import { LRUCache } from 'lru-cache';
 import { hasCode } from '../common/errors.ts';
 import { upTo } from '../common/remember.ts';
+import { responsiveTimeoutSignal } from '../common/responsive-time.ts';
 import { admitToSetup, sendLines } from '../http/setup.ts';
 import type { SharedParts } from '../kinds/kind.ts';
 import { discoveryUrl } from '../upstream/registry/discovery.ts';
@@ -21,7 +22,7 @@ export function setupUnreachable({ config, policy, upstreams, upstreamClient, vi
     const url = discoveryUrl(upstream);
     // Without service discovery there is no document to request, and a slow registry would miss the deadline.
     if (upstream.services || upstreamClient.health.of(() => [url]).findTrouble()?.kind === 'slow') return true;
-    return upstreamClient.hasJson(upstream, url, AbortSignal.timeout(config.limits.metadataDeadline)).catch(
+    return upstreamClient.hasJson(upstream, url, responsiveTimeoutSignal(config.limits.metadataDeadline)).catch(
       (error) => Boolean(upstream.forwardsToken) && hasCode(error, 'UPSTREAM_REFUSED'), // it wants a client's token
     );
   };

@@ -5,6 +5,7 @@ import * as z from 'zod';
 import { atStep } from '../../common/connection-errors.ts';
 import { LarderError } from '../../common/errors.ts';
 import type { Logger } from '../../common/logger.ts';
+import { responsiveTimeoutSignal } from '../../common/responsive-time.ts';
 import { type Config, readToken } from '../../settings/schema.ts';
 import { unreachable } from '../../upstream/failures.ts';
 import type { UpstreamClient } from '../../upstream/http-client.ts';
@@ -182,7 +183,7 @@ export class SignIn {
   }
 
   private get(url: string): Promise<Response> {
-    const signal = AbortSignal.timeout(TIMEOUT_S * 1_000);
+    const signal = responsiveTimeoutSignal(TIMEOUT_S * 1_000);
     return this.fetch(url, { method: 'GET', headers: {}, body: undefined, redirect: 'manual', signal });
   }
 
