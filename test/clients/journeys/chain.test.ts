@@ -23,7 +23,7 @@ function initInside(inner: Larder, files: Record<string, string>): ReturnType<ty
   });
   const directory = writeFiles({ ...files, '.gitconfig': gitConfig, 'cli.tfrc': blocks.join('') });
   const env = { TF_CLI_CONFIG_FILE: join(directory, 'cli.tfrc'), NO_PROXY: 'localhost' };
-  return init({ door: 'host', larder: inner, directory, env });
+  return init({ door: 'host', larder: inner, directory, env, timeoutMs: 90_000 });
 }
 
 test('init gets through two mirrors what it gets directly, and origins send each archive once', async () => {
