@@ -110,7 +110,7 @@ export function sharedOptions(role: string): Option[] {
   return [
     new Option(
       '--server <url>',
-      'the mirror to use; by default your larder login, but --config, LARDER_DATA or a store in ./data goes first',
+      'the mirror to use; by default your larder login, but --config, LARDER_DATA or a store in ./data takes precedence',
     ).env('LARDER_SERVER'),
     new Option('--token <token>', `a token with the role ${role}; by default your larder login`).env('LARDER_TOKEN'),
     new Option('--ca <file>', "a CA certificate to trust, such as the mirror's ca.pem").env('LARDER_CA'),

@@ -23,7 +23,7 @@ interface LoginOptions {
 export const loginCommand: Command = new Subcommand('login [url]', {
   summary: 'Sign in to a mirror.',
   details:
-    'Afterwards, the other commands need neither --server nor --token. But --config, LARDER_DATA or a store in ./data goes first.',
+    'Afterwards, the other commands need neither --server nor --token. But --config, LARDER_DATA or a store in ./data takes precedence.',
   arguments: { url: 'the address of the mirror; by default LARDER_SERVER, or your last login' },
   examples: ['larder login https://larder.corp.example'],
 })
