@@ -14,7 +14,7 @@ import {
   startCompany,
   waitUntilReady,
 } from '../support/company.ts';
-import { CLIENT_ADDRESS, canStartMachine } from '../support/machine.ts';
+import { CLIENT_ADDRESS, canStartMachine, INSTALL_MS } from '../support/machine.ts';
 import { readBlocks } from '../support/manual.ts';
 import { listen } from '../support/proxy.ts';
 
@@ -153,7 +153,7 @@ test.runIf(canRun)(
     expect(await machine.run(`curl -fsS ${PUBLIC_URL}/.well-known/terraform.json`)).toContain(`${SUB_PATH}/registry/`);
     await expectNoLinksInLogs(machine, SUB_PATH);
   },
-  600_000,
+  INSTALL_MS + 600_000,
 );
 
 function waitForService(machine, url = PUBLIC_URL) {
@@ -190,7 +190,9 @@ async function signInWithCli(machine, home, script) {
   const [url] = findUrl() ?? expect.fail(login.output());
   const page = await openPage(url, {}, { isOwn: false, program: machine.programInOffice('chromium') });
   await signInAs(page, 'engineering');
-  expect(await login.exited, login.output()).toBe(0);
+  await login.finish().catch(async ({ message }) => {
+    throw new Error(`${message}\nThe browser shows:\n${await page.locator('body').innerText()}`);
+  });
 }
 
 /** Stands in for GitHub Actions. Returns what runs the workflow of the page for a job with certain claims. */

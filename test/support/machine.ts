@@ -5,6 +5,7 @@ import { connect, type Server } from 'node:net';
 import { basename, join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { expect, inject, vi } from 'vitest';
+import { unlessLate } from '../../src/common/async.ts';
 import { ROOT } from './manual.ts';
 import type { Program } from './programs.ts';
 import { atEnd, hasPrograms, start, temporaryDirectory } from './resources.ts';
@@ -14,6 +15,11 @@ export const MACHINE_ADDRESS = '10.0.0.1';
 export const CLIENT_ADDRESS = '10.0.0.50';
 /** Where the machine has what a clone of Larder has. */
 export const CHECKOUT = '/root/larder';
+
+/** How long a script may take in the network `outside`, where packages are installed. `npm pack` alone takes minutes. */
+export const INSTALL_MS = 900_000;
+/** How long any other script may take. */
+const SCRIPT_MS = 120_000;
 
 interface RunOptions {
   /** `office` is the network of the clients. `outside` is that of the tests, from which packages can be installed. */
@@ -116,9 +122,11 @@ export class Machine {
   start(script: string, { network = 'machine', env, cwd = CHECKOUT }: RunOptions = {}) {
     const usual = { PATH: process.env['PATH'], HOME: '/root', CHECKPOINT_DISABLE: '1', NO_COLOR: '1' };
     const trust = { SSL_CERT_FILE: '/etc/ssl/certs/ca-certificates.crt' };
+    // Otherwise npm asks the registry again about each package that it has just installed for the tests.
+    const outside = { ...process.env, npm_config_prefer_offline: 'true' };
     const shell = ['bash', '-e', '-o', 'pipefail', '-c', `cd ${cwd}\n${script}`];
     const started = start('nsenter', [...this.enter(network), ...shell], {
-      env: { ...(network === 'outside' ? process.env : trust), ...usual, ...env },
+      env: { ...(network === 'outside' ? outside : trust), ...usual, ...env },
       detached: true,
     });
     // nsenter passes no signal on, so its whole group is ended.
@@ -126,15 +134,23 @@ export class Machine {
     atEnd(
       () => child.pid && child.exitCode === null && child.signalCode === null && process.kill(-child.pid, 'SIGKILL'),
     );
-    return started;
+    const limitMs = network === 'outside' ? INSTALL_MS : SCRIPT_MS;
+    /** Returns what the script has printed. Rejects when it fails or hangs. */
+    const finish = async (): Promise<string> => {
+      const exitCode = await unlessLate(limitMs, started.exited);
+      if (exitCode === undefined)
+        throw new Error(
+          `${script}\nstill runs after ${limitMs / 1_000} s:\n${started.output()}\n${this.readJournal()}`,
+        );
+      if (exitCode !== 0) throw new Error(`${script}\nhas exited with ${exitCode}:\n${started.output()}`);
+      return started.output();
+    };
+    return { ...started, finish };
   }
 
-  /** Runs a shell script as root, and returns what it prints. Rejects when it fails. */
-  async run(script: string, options?: RunOptions): Promise<string> {
-    const { exited, output } = this.start(script, options);
-    const exitCode = await exited;
-    if (exitCode !== 0) throw new Error(`${script}\nhas exited with ${exitCode}:\n${output()}`);
-    return output();
+  /** Runs a shell script as root, and returns what it prints. Rejects when it fails or hangs. */
+  run(script: string, options?: RunOptions): Promise<string> {
+    return this.start(script, options).finish();
   }
 
   /** Returns a program for the tests that starts one in the office, such as a browser. */
@@ -149,6 +165,11 @@ export class Machine {
     this.append('/etc/hosts', `${address} ${name}\n`);
     await this.run(`ip -n office address add ${address}/24 dev eth0`);
     await relayFromNetwork(this.path('/run/netns/office'), address, port, target);
+  }
+
+  private readJournal(): string {
+    const command = ['journalctl', '--no-pager', '--lines', '20'];
+    return execFileSync('nsenter', [...this.enter('machine'), ...command], { encoding: 'utf8' });
   }
 
   private enter(network: NonNullable<RunOptions['network']>): string[] {
