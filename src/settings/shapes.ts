@@ -47,6 +47,6 @@ export function listSettings(path: readonly string[] = []): string[][] {
 
 /** Writes a path from `listSettings` as the manual does, such as `upstreams.hosts.HOST.ca` or `access.tokens[].name`. */
 export function formatSetting(path: readonly string[]): string {
-  const anyKey = path[0] === 'modules' ? 'NAME' : 'HOST';
+  const anyKey = path[1] === 'namespaces' ? 'NAME' : 'HOST';
   return path.join('.').replaceAll(`.${ANY_ITEM}`, ANY_ITEM).replaceAll(ANY_KEY, anyKey);
 }
