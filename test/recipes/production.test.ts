@@ -191,7 +191,7 @@ async function signInWithCli(machine, home, script) {
   const page = await openPage(url, {}, { isOwn: false, program: machine.programInOffice('chromium') });
   await signInAs(page, 'engineering');
   await login.finish().catch(async ({ message }) => {
-    throw new Error(`${message}\nThe browser shows:\n${await page.locator('body').innerText()}`);
+    throw new Error(`${message}\nThe browser shows:\n${await page.locator('body').textContent()}`);
   });
 }
 
