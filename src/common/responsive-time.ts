@@ -13,7 +13,7 @@ const USUAL_DELAY_MS = 5;
 let sampledLostMs = 0;
 let nextSampleAt = Number.POSITIVE_INFINITY;
 
-/** Begins to sample the event loop's delay. Until then, responsive time is real time. Returns the function that stops it. */
+/** Begins to sample the event loop's delay. Until then, responsive time is real time. Returns the function that undoes it. */
 export function sampleEventLoop(): () => void {
   const sample = (): void => {
     sampledLostMs = lostMs();
@@ -23,6 +23,7 @@ export function sampleEventLoop(): () => void {
   sample();
   return () => {
     clearInterval(timer);
+    sampledLostMs = 0;
     nextSampleAt = Number.POSITIVE_INFINITY;
   };
 }
