@@ -45,10 +45,15 @@ async function startWithNewVersion(timing: object) {
 test('no version is hidden while the list of another provider, or the own one, is late', async () => {
   const { registry, larder, publish, list } = await startWithNewVersion({});
   registry.on('/versions', (_req, _res, next) => delay(700).then(() => next()));
-  const other = larder.get(`/providers/${publish(['1.0.0'], 'acme/other')}/index.json`);
-  await expect.poll(() => larder.output()).toContain('a host is slow');
+  const other = `/providers/${publish(['1.0.0'], 'acme/other')}/index.json`;
+  const requests: Promise<unknown>[] = [];
+  // One late request is not enough: Larder may still prefetch 1.1.0, and each prompt response shows a healthy host.
+  await vi.waitFor(() => {
+    requests.push(larder.get(other));
+    expect(larder.output()).toContain('a host is slow');
+  }, 15_000);
   expect(await list()).toEqual(['1.0.0', '1.1.0']);
-  await other;
+  await Promise.all(requests);
   expect(larder.output()).not.toMatch(HIDING);
 });
 
