@@ -13,7 +13,10 @@ const USUAL_DELAY_MS = 5;
 let sampledLostMs = 0;
 let nextSampleAt = Number.POSITIVE_INFINITY;
 
-/** Begins to sample the event loop's delay. Until then, responsive time is real time. Returns the function that undoes it. */
+/**
+ * Begins to sample the event loop's delay. Until then, responsive time is real time.
+ * Returns a function that stops the sampling and resets the lost time.
+ */
 export function sampleEventLoop(): () => void {
   const sample = (): void => {
     sampledLostMs = lostMs();

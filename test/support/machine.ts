@@ -122,7 +122,7 @@ export class Machine {
   start(script: string, { network = 'machine', env, cwd = CHECKOUT }: RunOptions = {}) {
     const usual = { PATH: process.env['PATH'], HOME: '/root', CHECKPOINT_DISABLE: '1', NO_COLOR: '1' };
     const trust = { SSL_CERT_FILE: '/etc/ssl/certs/ca-certificates.crt' };
-    // Otherwise npm asks the registry again about each package that it has just installed for the tests.
+    // npm has these packages in its cache, so a slow registry need not delay the test.
     const outside = { ...process.env, npm_config_prefer_offline: 'true' };
     const shell = ['bash', '-e', '-o', 'pipefail', '-c', `cd ${cwd}\n${script}`];
     const started = start('nsenter', [...this.enter(network), ...shell], {

@@ -47,7 +47,7 @@ test('no version is hidden while the list of another provider, or the own one, i
   registry.on('/versions', (_req, _res, next) => delay(700).then(() => next()));
   const other = `/providers/${publish(['1.0.0'], 'acme/other')}/index.json`;
   const requests: Promise<unknown>[] = [];
-  // One late request is not enough: Larder may still prefetch 1.1.0, and each prompt response shows a healthy host.
+  // Repeat the request, because a fast response to the prefetch of 1.1.0 can mark the host as healthy again.
   await vi.waitFor(() => {
     requests.push(larder.get(other));
     expect(larder.output()).toContain('a host is slow');
