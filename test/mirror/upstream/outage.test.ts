@@ -11,6 +11,7 @@ test('within the freshness no registry is asked, but what is new is found once s
   const provider = registry.provider('hashicorp/growing', { platforms: ['linux_amd64'] });
   for (const file of ['index.json', '1.0.0.json', provider.archive().name])
     expect((await first.get(`/providers/${provider}/${file}`)).status).toBe(200);
+  await first.stop(); // waits for the metadata files, which are written in the background
   const before = registry.requests.length;
 
   // Makes all answers a minute older.
