@@ -103,7 +103,7 @@ describe('a withdrawn release', () => {
 
   test('is known to an inner mirror, which does not take a blocked version for one', async () => {
     await publish('acme/chained', ['0.9.0', '1.0.0', '1.0.1']);
-    await store(inner, 'acme/chained', ['0.9.0', '1.0.0', '1.0.1']);
+    for (const mirror of [larder, inner]) await store(mirror, 'acme/chained', ['0.9.0', '1.0.0', '1.0.1']);
     await larder.admin('PUT', '/blocks', { patterns: ['github.com/acme/chained 0.9.0'], reason: 'it is bad' });
     await inner.admin('PUT', '/blocks', { patterns: ['github.com/acme/chained 0.9.0'], reason: 'it is bad' });
     github.remove('acme/chained', 'v1.0.1');
