@@ -123,8 +123,7 @@ export class StoredArtifacts {
     if (Date.now() - (this.markedAt.get(path) ?? 0) < everyMs) return;
     this.markedAt.set(path, Date.now());
     try {
-      const hash = await this.catalog.readText(hashPath);
-      if (hash !== undefined) await this.catalog.writeText(hashPath, hash);
+      await this.catalog.touch(hashPath);
     } catch {
       // the disk may be full
     }

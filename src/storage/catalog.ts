@@ -2,7 +2,7 @@ import { hash, randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { bulkhead } from 'cockatiel';
 import { LRUCache } from 'lru-cache';
-import { SingleFlight, unlessLate } from '../common/async.ts';
+import { SingleFlight, Turns, unlessLate } from '../common/async.ts';
 import type { Background } from '../common/background.ts';
 import type { Metrics } from '../common/metrics.ts';
 import { Changes } from './catalog-changes.ts';
@@ -80,6 +80,8 @@ export class Catalog extends EventEmitter<Events> {
   private scanExpiredAt = NEVER;
   private scannedAt = NEVER;
   private readonly scanning = new SingleFlight<void>();
+  /** By path. `touch` and the removal of a file take turns, because `touch` would write a removed file again. */
+  private readonly turns = new Turns();
 
   /**
    * @param maxAgeMs how long a cached listing is used
@@ -219,16 +221,26 @@ export class Catalog extends EventEmitter<Events> {
     this.edit(path, { size: Buffer.byteLength(text), modifiedAt: Date.now(), tag });
   }
 
+  /** Updates the modification time of a small file by writing it again. Does nothing if the file does not exist. */
+  touch(path: string): Promise<void> {
+    return this.turns.run(path, async () => {
+      const text = await this.readText(path);
+      if (text !== undefined) await this.writeText(path, text);
+    });
+  }
+
   /** Moves a finished local file into the store. @param size in bytes */
   async add(localFile: string, path: string, size: number): Promise<void> {
     await this.files.add(localFile, path);
     this.edit(path, { size, modifiedAt: Date.now(), tag: randomUUID() });
   }
 
-  async remove(path: string): Promise<void> {
-    await this.files.remove(path);
-    this.emit('edit', path);
-    this.edit(path, undefined);
+  remove(path: string): Promise<void> {
+    return this.turns.run(path, async () => {
+      await this.files.remove(path);
+      this.emit('edit', path);
+      this.edit(path, undefined);
+    });
   }
 
   /**
@@ -239,11 +251,13 @@ export class Catalog extends EventEmitter<Events> {
     const directories = new Set<string>();
     for (const path of paths) {
       const [directory, name] = splitPath(path);
-      await this.files.remove(path);
-      this.emit('edit', path);
-      this.changes.announce(directory);
-      for (const edits of this.walks) edits.push([directory, name, undefined]);
-      this.outdated.set(directory, performance.now());
+      await this.turns.run(path, async () => {
+        await this.files.remove(path);
+        this.emit('edit', path);
+        this.changes.announce(directory);
+        for (const edits of this.walks) edits.push([directory, name, undefined]);
+        this.outdated.set(directory, performance.now());
+      });
       directories.add(directory);
     }
     await Promise.all(Array.from(directories, (directory) => this.load(directory).done));
@@ -256,9 +270,11 @@ export class Catalog extends EventEmitter<Events> {
   }
 
   /** Moves a file to `damaged/`. */
-  async setAside(path: string): Promise<void> {
-    await this.files.move(path, `damaged/${path}`);
-    this.edit(path, undefined);
+  setAside(path: string): Promise<void> {
+    return this.turns.run(path, async () => {
+      await this.files.move(path, `damaged/${path}`);
+      this.edit(path, undefined);
+    });
   }
 
   private edit(file: string, entry: Entry | undefined): void {
