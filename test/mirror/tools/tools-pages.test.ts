@@ -1,4 +1,6 @@
 /** Which pages of GitHub's releases a question costs. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { GITHUB_TOKEN, GitHub, toolSettings } from '../../support/github.ts';
 import { startInProcess } from '../../support/in-process.ts';
@@ -17,6 +19,12 @@ async function publish(name: string, prefix = 'v'): Promise<void> {
   for (const [line, count] of Object.entries({ '0.1': 5, '1.0': 150 }))
     for (let patch = 0; patch < count; patch += 1)
       await github.release(`acme/${name}`, `${prefix}${line}.${patch}`, { [`${name}_linux_amd64`]: `${patch}` });
+}
+
+/** A release counts as stored once its hash file exists, which is a moment after the inventory lists it. */
+async function untilStored(name: string, version: string): Promise<void> {
+  const hash = join(larder.data, `tools/github.com/acme/${name}/${version}@${name}_linux_amd64.asset.sha256`);
+  await expect.poll(() => existsSync(hash)).toBe(true);
 }
 
 const get = async (path: string, options = {}): Promise<string> => `${(await larder.get(path, options)).body}`;
@@ -40,7 +48,7 @@ test('a stored release from a later page is neither withdrawn nor taken for the 
   await publish('old');
   await github.release('acme/old', 'v0.0.1', { old_linux_amd64: 'a backport' });
   expect(await get('/tools/github.com/acme/old/releases/download/v0.1.1/old_linux_amd64')).toBe('1');
-  await expect.poll(async () => JSON.stringify(await larder.admin('GET', '/inventory'))).toContain('acme/old');
+  await untilStored('old', '0.1.1');
   expect(await choose('old', 'latest')).toBe('1.0.149');
   expect(await get('/tools/api.github.com/repos/acme/old/releases/tags/v0.1.1')).not.toContain('withdrawn');
   expect(await choose('old', '0.1')).toBe('0.1.4');
@@ -49,7 +57,7 @@ test('a stored release from a later page is neither withdrawn nor taken for the 
 test('a stored release that is gone from the first page is withdrawn', async () => {
   await publish('gone');
   expect(await get('/tools/github.com/acme/gone/releases/download/v1.0.149/gone_linux_amd64')).toBe('149');
-  await expect.poll(async () => JSON.stringify(await larder.admin('GET', '/inventory'))).toContain('acme/gone');
+  await untilStored('gone', '1.0.149');
   github.remove('acme/gone', 'v1.0.149');
   expect(await choose('gone', 'latest')).toBe('1.0.148');
   expect(await get('/tools/api.github.com/repos/acme/gone/releases/tags/v1.0.149')).toContain('"withdrawn":true');
