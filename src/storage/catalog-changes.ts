@@ -25,7 +25,8 @@ export class Changes {
   private readonly sent = new Map<string, number>();
   private seen: Record<string, number> | undefined;
   private readAt = Date.now();
-  private writtenAt = 0;
+  /** By `performance.now()`, so that a clock that is set back does not delay `close`. */
+  private writtenAt = Number.NEGATIVE_INFINITY;
   /**
    * The polling interval while this process has notices to send. It is short enough for the other processes to see them
    * within two seconds.
@@ -76,7 +77,7 @@ export class Changes {
   async close(): Promise<void> {
     if (this.unsent.size === 0 && this.sent.size === 0) return;
     await this.exchange();
-    await delay(Math.max(0, this.writtenAt + this.busyPauseMs - Date.now()));
+    await delay(Math.max(0, this.writtenAt + this.busyPauseMs - performance.now()));
     await this.exchange();
   }
 
@@ -106,7 +107,7 @@ export class Changes {
     for (const directory of directories) this.sent.set(this.prefix + directory, now);
     try {
       await this.files.writeText(FILE, JSON.stringify(Object.fromEntries([...recent, ...this.sent])));
-      this.writtenAt = Date.now();
+      this.writtenAt = performance.now();
     } catch (error) {
       for (const directory of directories) this.unsent.add(directory);
       throw error;

@@ -118,3 +118,15 @@ test("the catalog's own files may be old or damaged", async () => {
   await files.writeText('catalog/changes.json', 'null');
   expect(await readPackage()).toBe(`${MODULES}/acme/a/aws/second.tar.gz`);
 });
+
+test('a catalog sends its changes and closes although the clock has been set back by an hour', async () => {
+  const files = createFiles();
+  const catalog = new Catalog(files, [providerLayout], HOUR_MS, new Metrics());
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + HOUR_MS);
+  atEnd(() => clock.mockRestore());
+  await catalog.writeText(`${DIRECTORY}/file`, 'x');
+  await catalog.survey();
+  clock.mockRestore();
+  await catalog.close();
+  expect(await files.readText('catalog/changes.json')).toContain(DIRECTORY);
+});
